@@ -1,4 +1,4 @@
-import { messageOf } from "../src/base/thrown.ts";
+import { messageOf } from "../src/base/errors/thrown.ts";
 import { decode, encode } from "../src/services/etcd/proto/protobuf.ts";
 import type { BenchContext } from "../src/tools/bench/harness/bench.ts";
 import type { Sample } from "../src/tools/bench/harness/figures.ts";

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
-import { RaftError } from "./base/errors.ts";
+import { RaftError } from "./base/errors/errors.ts";
 import { VERSION } from "./version.ts";
 
 // Locates flotilla's own files, from which its threads and processes start. A bundler that inlines flotilla into an app

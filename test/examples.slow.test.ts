@@ -276,7 +276,7 @@ test("the example opentelemetry.ts exports every metric that there is", async ()
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: await temporaryFolder() });
   expect(withoutStallWarning(stderr)).toBe("");
   const exported = [...stdout.matchAll(/ name: '(flotilla_\w+)'/g)].map(([, name]) => name);
-  const files = ["src/cluster/monitoring/metrics.ts", "src/actors/peer-metrics.ts"];
+  const files = ["src/cluster/monitoring/metrics.ts", "src/actors/app/peer-metrics.ts"];
   const source = (await Promise.all(files.map((file) => readFile(join(ROOT, file), "utf8")))).join("");
   const known = [...source.matchAll(/"(flotilla_\w+)"/g)].map(([, name]) => name);
   expect(exported.sort()).toEqual(known.sort());

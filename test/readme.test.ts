@@ -182,7 +182,7 @@ test("the table of errors has every code, and no other", async () => {
   const table = await read("docs/runtime/errors.md");
   const firstCells = table.split("\n").map((line) => line.split("|")[1] ?? "");
   const named = firstCells.flatMap((cell) => [...cell.matchAll(/`(ERR_\w+)`/g)].map(([, code]) => code));
-  const union = (await read("src/base/errors.ts")).split("export type RaftErrorCode")[1]?.split("\n\n")[0] ?? "";
+  const union = (await read("src/base/errors/errors.ts")).split("export type RaftErrorCode")[1]?.split("\n\n")[0] ?? "";
   const known = [...union.matchAll(/"(ERR_\w+)"/g)].map(([, code]) => code);
   expect(named.sort()).toEqual(known.sort());
 });
@@ -237,8 +237,8 @@ test.each(PAGES.filter((page) => !page.includes("/api/")))("all headings that %s
 test("all metrics that the pages name exist", async () => {
   const files = [
     "src/cluster/monitoring/metrics.ts",
-    "src/actors/peer-metrics.ts",
-    "src/actors/archive-metrics.ts",
+    "src/actors/app/peer-metrics.ts",
+    "src/actors/app/archive-metrics.ts",
     "src/services/object/api/metrics.ts",
     "src/services/object/activity/metrics.ts",
   ];

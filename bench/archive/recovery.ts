@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Bucket } from "../../src/cluster/archive/bucket.ts";
-import { openBucket } from "../../src/cluster/archive/open-bucket.ts";
+import type { Bucket } from "../../src/cluster/archive/buckets/bucket.ts";
+import { openBucket } from "../../src/cluster/archive/buckets/open-bucket.ts";
 import type { Contestant } from "../../src/tools/bench/harness/rounds.ts";
 import { compareWithFirst } from "../helpers/script.ts";
 import { type Lab, newArchive, type Site, startSite } from "./site.ts";

@@ -1,4 +1,4 @@
-import { deferred } from "../../src/base/deferred.ts";
+import { deferred } from "../../src/base/time/deferred.ts";
 import { decode, encode } from "../../src/services/etcd/proto/protobuf.ts";
 import { Connection, type RawCall } from "../../test/services/etcd/differential/connection.ts";
 

@@ -1,6 +1,6 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { enclose, onlyOwn } from "../../src/base/own-messages.ts";
+import { enclose, onlyOwn } from "../../src/base/system/own-messages.ts";
 
 // A subject is what is measured, in a process of its own. The benchmark calls its methods, one at a time.
 

@@ -1,4 +1,4 @@
-import { deferred } from "../../src/base/deferred.ts";
+import { deferred } from "../../src/base/time/deferred.ts";
 import { cpuSecondsOf, timed } from "../../src/tools/bench/harness/meter.ts";
 import { anonymousMb } from "../helpers/memory.ts";
 import { serveSubject } from "../helpers/subject.ts";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { equalBytes } from "./bytes.ts";
+import { equalBytes } from "./bytes/bytes.ts";
 import { isObject } from "./is-object.ts";
 
 /**

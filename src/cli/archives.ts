@@ -1,6 +1,6 @@
 import { existsSync, opendirSync } from "node:fs";
 import { join } from "node:path";
-import type { RestoreOptions } from "../actors/backups.ts";
+import type { RestoreOptions } from "../actors/app/backups.ts";
 import { formatBytes } from "../base/quantities.ts";
 import { archiveUrl, isArchiveSource } from "../cluster/archive/location.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../cluster/directory/identity-file.ts";

@@ -7,7 +7,7 @@ import { StoreReader } from "../storage/inspection/read-store.ts";
 import { UsageError } from "../tools/text/usage-error.ts";
 import { isUrl, refuseArchives } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
-import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd-client-flags.ts";
+import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd/client-flags.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory, presentOf } from "./is-directory.ts";
 import { printAll, stderr, stdoutStream } from "./output.ts";
@@ -81,7 +81,7 @@ async function fromEtcd(paths: readonly string[], file: string, values: Values, 
   const etcd = await etcdOptionsOf("backup", values);
   if (paths.length > 0) throw new UsageError(`backup: with --etcd, expected only the file, got also "${paths[0]}"`);
   if (values.salvage) throw new UsageError("backup: --salvage is for directories, not for --etcd");
-  const { backupFromEtcd } = await import("../services/hosts/live-backup.ts");
+  const { backupFromEtcd } = await import("../services/hosts/moving/live-backup.ts");
   const write = (path: string) => backupFromEtcd(etcd, path, { overwrite: values.overwrite === true, signal });
   // The backup may start over, so it goes to stdout through a file.
   const print = async (folder: string) => {

@@ -74,7 +74,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   etcd: {
     use: "etcd",
     summary: "serves etcd's v3 API on this machine, with etcd's own flags",
-    run: async (args) => (await import("./etcd.ts")).etcd(args),
+    run: async (args) => (await import("./etcd/command.ts")).etcd(args),
   },
   move: {
     use: "etcd",

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeTree } from "../base/busy-files.ts";
+import { removeTree } from "../base/system/busy-files.ts";
 import { integer, number } from "../tools/text/parsers.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
 import { withLogs } from "./demo/logs.ts";

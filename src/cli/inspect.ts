@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "../base/thrown.ts";
+import { messageOf } from "../base/errors/thrown.ts";
 import { judgeStore } from "../cluster/backup/stored-logs.ts";
 import { readWatermarks, type Watermarks } from "../cluster/directory/watermark-file.ts";
 import { isSilence } from "../storage/inspection/hung-disk.ts";

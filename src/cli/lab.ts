@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { Option } from "commander";
-import type { Supervisor } from "../actors/supervisor.ts";
+import type { Supervisor } from "../actors/app/supervisor.ts";
 import { runScenario, type Scenario, scenarios } from "../tools/lab/scenarios/index.ts";
 import type { Moment } from "../tools/page/frame.ts";
 import { recordMoments } from "../tools/page/record-moments.ts";

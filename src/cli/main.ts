@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { checkRuntime } from "../base/runtime.ts";
+import { checkRuntime } from "../base/system/runtime.ts";
 import { UsageError } from "../tools/text/usage-error.ts";
 import { flotilla } from "./commands.ts";
 import { withFlags } from "./flag-advice.ts";

@@ -2,7 +2,7 @@ import { moveFromEtcd, moveToEtcd } from "../services/hosts/index.ts";
 import { UsageError } from "../tools/text/usage-error.ts";
 import { refuseArchives } from "./archives.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
-import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd-client-flags.ts";
+import { type EtcdValues, etcdOptionsOf, withEtcdOptions } from "./etcd/client-flags.ts";
 import { interruptible } from "./interrupt.ts";
 import { isDirectory, withoutUnmounted } from "./is-directory.ts";
 import { stdout } from "./output.ts";

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { restore as restoreCluster } from "../actors/backups.ts";
+import { restore as restoreCluster } from "../actors/app/backups.ts";
 import { type RestoreResult, restoreInto } from "../cluster/backup/make-cluster.ts";
 import { shellWord } from "../cluster/directory/etcd-directory.ts";
 import { parseOptions } from "../cluster/options/supervisor-options.ts";

@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Option } from "commander";
-import { RaftError } from "../base/errors.ts";
+import { RaftError } from "../base/errors/errors.ts";
 import { counted, formatSeconds } from "../base/quantities.ts";
 import { toJsonText } from "../tools/testing/json-text.ts";
 import { drawFailure } from "../tools/testing/simulator/draw-failure.ts";

@@ -1,7 +1,7 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeTree } from "../base/busy-files.ts";
+import { removeTree } from "../base/system/busy-files.ts";
 
 /** Calls `use` with a new folder that only this user can read, and removes it afterwards. */
 export async function inTemporaryFolder<Result>(

@@ -1,7 +1,7 @@
 // Parsers for the values of flags and for arguments.
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
-import { localPath } from "../base/local-path.ts";
+import { localPath } from "../base/options/local-path.ts";
 import type { Parser } from "../tools/text/parsers.ts";
 
 /** Collects the values of an option that may be repeated. */

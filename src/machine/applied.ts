@@ -1,5 +1,5 @@
-import type { Outcome, RaftErrorCode } from "../base/errors.ts";
-import { printed, unlessThrown } from "../base/thrown.ts";
+import type { Outcome, RaftErrorCode } from "../base/errors/errors.ts";
+import { printed, unlessThrown } from "../base/errors/thrown.ts";
 
 /** An error that a state machine threw, as plain data. */
 export interface Thrown {

@@ -1,6 +1,6 @@
 import { types } from "node:util";
-import { type ErrorTag, errorTagOf, tagged } from "../base/error-data.ts";
-import { RaftError } from "../base/errors.ts";
+import { type ErrorTag, errorTagOf, tagged } from "../base/errors/error-data.ts";
+import { RaftError } from "../base/errors/errors.ts";
 import { isObject } from "../base/is-object.ts";
 import type { Applied } from "./applied.ts";
 import { beginCommand, endCommand } from "./command-clock.ts";

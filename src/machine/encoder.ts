@@ -1,5 +1,5 @@
-import { setFloat64 } from "../base/bytes.ts";
-import { unfilledBytes } from "../base/unfilled-bytes.ts";
+import { setFloat64 } from "../base/bytes/bytes.ts";
+import { unfilledBytes } from "../base/bytes/unfilled-bytes.ts";
 import type { ByteRange } from "../raft/entry.ts";
 import { isWellFormed } from "./well-formed.ts";
 

@@ -1,4 +1,4 @@
-import { RaftError } from "../base/errors.ts";
+import { RaftError } from "../base/errors/errors.ts";
 import { type Batch, EntryKind, EntryReader } from "../raft/entry.ts";
 import { decodeWithin } from "./codec.ts";
 import type { StateMachineKind } from "./kinds.ts";

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { crc32 } from "../base/crc32.ts";
+import { crc32 } from "../base/bytes/crc32.ts";
 
 /*
  * The hash of a command's result. Hosts on etcd exchange `digestOf`, and a host stops if its own differs. So a change of

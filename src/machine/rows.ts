@@ -1,4 +1,4 @@
-import { getUint32, setUint32 } from "../base/bytes.ts";
+import { getUint32, setUint32 } from "../base/bytes/bytes.ts";
 import { asFrozen } from "./frozen-view.ts";
 
 /** The approximate size of a chunk: large enough to keep chunks few, and small enough to build within a millisecond. */

@@ -1,5 +1,5 @@
 import Denque from "denque";
-import type { Outcome, RaftErrorCode } from "../base/errors.ts";
+import type { Outcome, RaftErrorCode } from "../base/errors/errors.ts";
 import type { ByteRange } from "../raft/entry.ts";
 import type { Applied } from "./apply.ts";
 import { decode, decodeResults, encodeResults, pack, valueOfResult } from "./codec.ts";

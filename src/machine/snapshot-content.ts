@@ -1,4 +1,4 @@
-import { getUint32, setUint32 } from "../base/bytes.ts";
+import { getUint32, setUint32 } from "../base/bytes/bytes.ts";
 
 /**
  * The content of a peer's snapshot: the sessions, followed by the bytes of the state machine's own snapshot.

@@ -1,5 +1,5 @@
-import type { Warn } from "../base/errors.ts";
-import { isError, unlessThrown } from "../base/thrown.ts";
+import type { Warn } from "../base/errors/errors.ts";
+import { isError, unlessThrown } from "../base/errors/thrown.ts";
 import type { OnThrow } from "./apply.ts";
 import { contractWarning } from "./contract/declarations.ts";
 

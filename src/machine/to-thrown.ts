@@ -1,6 +1,6 @@
 import { inspect, types } from "node:util";
+import { unlessThrown } from "../base/errors/thrown.ts";
 import { isObject } from "../base/is-object.ts";
-import { unlessThrown } from "../base/thrown.ts";
 import { MAX_TEXT_LENGTH, type Thrown, withLazyStack } from "./applied.ts";
 import { encode } from "./codec.ts";
 

@@ -2,9 +2,9 @@ import { constants, existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { sep } from "node:path";
 import { workerData } from "node:worker_threads";
-import { appFlags } from "../base/app-flags.ts";
-import { isAccessible } from "../base/is-accessible.ts";
-import { describeThrown } from "../base/thrown.ts";
+import { describeThrown } from "../base/errors/thrown.ts";
+import { appFlags } from "../base/system/app-flags.ts";
+import { isAccessible } from "../base/system/is-accessible.ts";
 import { isSource, ownModule } from "../home.ts";
 
 // tsx loads a module of the user if that is TypeScript or the app runs under tsx. The choice does not depend on what

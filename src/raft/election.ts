@@ -1,4 +1,4 @@
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import { EntryKind, packEntries, stampBatch } from "./entry.ts";
 import { Leadership } from "./leadership.ts";
 import type { PeerId, PreVote, PreVoteReply, RequestVote, RequestVoteReply } from "./message.ts";

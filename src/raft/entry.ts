@@ -1,6 +1,6 @@
-import { getFloat64, getUint32, setFloat64, setUint32 } from "../base/bytes.ts";
-import { InvariantError, invariant } from "../base/errors.ts";
-import { unfilledBytes } from "../base/unfilled-bytes.ts";
+import { getFloat64, getUint32, setFloat64, setUint32 } from "../base/bytes/bytes.ts";
+import { unfilledBytes } from "../base/bytes/unfilled-bytes.ts";
+import { InvariantError, invariant } from "../base/errors/errors.ts";
 
 /**
  * Consecutive log entries of one term, appended by one leader in one step. A batch has the same encoding in messages, in memory

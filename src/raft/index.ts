@@ -7,7 +7,7 @@ export {
   RaftError,
   type RaftErrorCode,
   type RaftErrorInfo,
-} from "../base/errors.ts";
+} from "../base/errors/errors.ts";
 export { hashSeed, type Random, seededRandom } from "../base/random.ts";
 export type { Effects, HardState, Outgoing, ReleasedRead, Save, SnapshotChunk } from "./effects.ts";
 export {

@@ -1,5 +1,5 @@
 import { firstPassing } from "../base/binary-search.ts";
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import type { Save } from "./effects.ts";
 import { type Batch, batchPosition, sliceBatch, stampPosition, writableBatch } from "./entry.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../base/errors.ts";
+import { RaftError } from "../base/errors/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { membersOf } from "./configurations.ts";
 import { type Batch, type Configuration, packConfiguration, stampBatch } from "./entry.ts";

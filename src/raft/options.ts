@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { RaftError } from "../base/errors.ts";
-import { strictOptions } from "../base/option-names.ts";
+import { RaftError } from "../base/errors/errors.ts";
+import { strictOptions } from "../base/options/option-names.ts";
 import {
   BOOLEAN,
   FUNCTION,
@@ -11,7 +11,7 @@ import {
   optionType,
   required,
   STRING,
-} from "../base/option-types.ts";
+} from "../base/options/option-types.ts";
 import type { Random } from "../base/random.ts";
 import type { Batch } from "./entry.ts";
 import type { PeerId } from "./message.ts";

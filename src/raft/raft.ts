@@ -1,4 +1,4 @@
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { extendDeferral, setWaiting } from "./deferral.ts";
 import type { Effects, HardState, Save } from "./effects.ts";

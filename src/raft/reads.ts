@@ -1,4 +1,4 @@
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import type { PeerId, ReadIndex, ReadIndexReply } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { stayAwake } from "./quiescence.ts";

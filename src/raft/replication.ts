@@ -1,4 +1,4 @@
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import { membersOf } from "./configurations.ts";
 import { isSpare } from "./deferral.ts";

@@ -1,4 +1,4 @@
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import { advanceCommit } from "./commit.ts";
 import type { InstallSnapshot, InstallSnapshotReply, PeerId } from "./message.ts";
 import type { Progress } from "./progress.ts";

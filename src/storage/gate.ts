@@ -1,4 +1,4 @@
-import { invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors/errors.ts";
 import { clearInterval, performance, setInterval } from "../timers.ts";
 
 /*

@@ -10,7 +10,7 @@
 // - `files`: flushing files, free space, and file system errors.
 // - `conformance`: tests for any store.
 
-import { checkRuntime } from "../base/runtime.ts";
+import { checkRuntime } from "../base/system/runtime.ts";
 
 export { type ConformanceCase, type StoreFactory, type StoreFixture, storeConformance } from "./conformance.ts";
 export { type Gate, type HeldGate, heldGate, noGate } from "./gate.ts";

@@ -1,5 +1,5 @@
-import { strictOptions } from "../base/option-names.ts";
-import { numberIn, objectWith } from "../base/option-types.ts";
+import { strictOptions } from "../base/options/option-names.ts";
+import { numberIn, objectWith } from "../base/options/option-types.ts";
 import { listFrom, sortedKeysOf } from "../base/sorted-keys.ts";
 import { PackedTable } from "./packed-table.ts";
 import type { StoreOptions } from "./store.ts";

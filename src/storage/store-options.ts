@@ -1,4 +1,4 @@
-import { BOOLEAN, objectWith, optionType, required } from "../base/option-types.ts";
+import { BOOLEAN, objectWith, optionType, required } from "../base/options/option-types.ts";
 
 /** The types of `StoreOptions`. */
 export const STORE_OPTIONS = {

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeFile } from "../base/busy-files.ts";
-import { unlessThrown } from "../base/thrown.ts";
+import { unlessThrown } from "../base/errors/thrown.ts";
+import { removeFile } from "../base/system/busy-files.ts";
 import { inheritOwner } from "./files/owner.ts";
 import { bytesOf } from "./files/size.ts";
 import { hasDataFile } from "./lmdb/lmdb-file.ts";

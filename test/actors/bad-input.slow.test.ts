@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { beforeAll, describe, expect, it, vi } from "vitest";
-import { Supervisor } from "../../src/actors/supervisor.ts";
+import { Supervisor } from "../../src/actors/app/supervisor.ts";
 import type { SupervisorOptions } from "../../src/cluster/options/supervisor-options.ts";
 import {
   allFollow,

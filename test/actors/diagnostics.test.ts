@@ -1,7 +1,7 @@
 import { subscribe, tracingChannel, unsubscribe } from "node:diagnostics_channel";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import type { EventDiagnostic, ProposeDiagnostic } from "../../src/actors/diagnostics.ts";
-import { Supervisor } from "../../src/actors/supervisor.ts";
+import type { EventDiagnostic, ProposeDiagnostic } from "../../src/actors/app/diagnostics.ts";
+import { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { othersOf, PATIENT, Recorder, raftError } from "./fixtures/cluster.ts";
 
 const PUT = { op: "put", key: "k", value: 1 } as const;

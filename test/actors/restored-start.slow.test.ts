@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { restore } from "../../src/actors/backups.ts";
-import { Supervisor } from "../../src/actors/supervisor.ts";
+import { restore } from "../../src/actors/app/backups.ts";
+import { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { PATIENT, temporaryFolder } from "./fixtures/cluster.ts";
 import type { Manner } from "./fixtures/replaying.ts";
 

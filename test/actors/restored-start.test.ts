@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { awaitRestoredLog, type StartingCluster } from "../../src/actors/restored-start.ts";
-import { type Clock, NODE_CLOCK } from "../../src/base/clock.ts";
-import { deferred } from "../../src/base/deferred.ts";
+import { awaitRestoredLog, type StartingCluster } from "../../src/actors/app/restored-start.ts";
+import { type Clock, NODE_CLOCK } from "../../src/base/time/clock.ts";
+import { deferred } from "../../src/base/time/deferred.ts";
 
 type Status = ReturnType<StartingCluster["status"]>;
 type Scene = readonly Partial<Status>[];

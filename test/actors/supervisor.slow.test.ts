@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from "vitest";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { until } from "../soak/load.ts";
 import {
   allFollow,

@@ -1,5 +1,5 @@
 import { expect, inject, test } from "vitest";
-import { errorTagOf } from "../../src/base/error-data.ts";
+import { errorTagOf } from "../../src/base/errors/error-data.ts";
 import { durableKeyValueMap } from "../../src/index.ts";
 import { simulateCluster, spawnCluster } from "../../src/tools/testing/index.ts";
 import { Draw } from "../../src/tools/testing/simulator/draw.ts";

@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, it } from "vitest";
-import { forgetAbort, whenAborted } from "../../src/base/abort.ts";
+import { forgetAbort, whenAborted } from "../../src/base/time/abort.ts";
 
 function listeners(signal: AbortSignal): number {
   return getEventListeners(signal, "abort").length;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { AsyncQueue } from "../../src/base/async-queue.ts";
+import { AsyncQueue } from "../../src/cluster/monitoring/async-queue.ts";
 
 async function rest<Value>(queue: AsyncQueue<Value>): Promise<Value[]> {
   queue.end();

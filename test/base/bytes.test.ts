@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareBytes, equalBytes } from "../../src/base/bytes.ts";
+import { compareBytes, equalBytes } from "../../src/base/bytes/bytes.ts";
 
 test("arrays compare like buffers, whatever the length of their common prefix", () => {
   const prefixes = fc.uint8Array({ maxLength: 130, size: "max" });

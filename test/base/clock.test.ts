@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { expect, test, vi } from "vitest";
-import { type Clock, NODE_CLOCK, sleep } from "../../src/base/clock.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../src/base/time/clock.ts";
 
 /** A clock whose timers never fire by themselves. */
 function stopped() {

@@ -2,7 +2,7 @@ import { createSecretKey } from "node:crypto";
 import { inspect } from "node:util";
 import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
-import { checkCloneable } from "../../src/base/cloneable.ts";
+import { checkCloneable } from "../../src/base/options/cloneable.ts";
 import { Supervisor } from "../../src/index.ts";
 import { replicate } from "../../src/services/object/replicate.ts";
 import { simulate, simulateCluster } from "../../src/tools/testing/index.ts";

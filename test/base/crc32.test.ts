@@ -1,7 +1,7 @@
 import { crc32 as zlibCrc32 } from "node:zlib";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { crc32, keyedChecksum } from "../../src/base/crc32.ts";
+import { crc32, keyedChecksum } from "../../src/base/bytes/crc32.ts";
 import { keyBytes, transientKeyBytes } from "../../src/storage/lmdb/machine-keys.ts";
 
 const keys = fc.oneof(fc.string({ maxLength: 300, size: "max" }), fc.string({ unit: "binary" }));

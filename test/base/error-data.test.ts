@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { inspect } from "node:util";
 import { Worker } from "node:worker_threads";
 import { expect, it } from "vitest";
-import { errorData, errorTagOf, fromErrorData, tagged } from "../../src/base/error-data.ts";
-import { RaftError } from "../../src/base/errors.ts";
+import { errorData, errorTagOf, fromErrorData, tagged } from "../../src/base/errors/error-data.ts";
+import { RaftError } from "../../src/base/errors/errors.ts";
 import { receiveThrown, sendThrown } from "../../src/services/object/runner/thrown.ts";
 
 const refused = Object.assign(new TypeError("EACCES: permission denied, open '/a/journal'"), { code: "EACCES" });

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { extentOf, parseExactJson } from "../../src/base/exact-json.ts";
+import { extentOf, parseExactJson } from "../../src/base/bytes/exact-json.ts";
 
 const SEEDED = { seed: 1 };
 

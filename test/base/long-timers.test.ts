@@ -1,7 +1,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { Operation } from "../../src/actors/supervision/operation.ts";
-import { NODE_CLOCK, sleep } from "../../src/base/clock.ts";
-import { withTimeout } from "../../src/base/with-timeout.ts";
+import { NODE_CLOCK, sleep } from "../../src/base/time/clock.ts";
+import { withTimeout } from "../../src/base/time/with-timeout.ts";
 import { waitArchived } from "../../src/cluster/client/archived.ts";
 import { Purge } from "../../src/cluster/client/purge.ts";
 import { budgetOf, RequestSplitter } from "../../src/services/etcd/gateway/request-splitter.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { offsetBetween } from "../../src/base/monotonic.ts";
+import { offsetBetween } from "../../src/base/time/monotonic.ts";
 
 /** Two clocks of the same time. It advances by `steps` milliseconds at the first readings, and then hardly at all. */
 function clocks(steps: readonly number[]) {

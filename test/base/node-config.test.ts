@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
-import { configFileOf, flagsInConfig } from "../../src/base/node-config.ts";
+import { configFileOf, flagsInConfig } from "../../src/base/system/node-config.ts";
 import { temporaryFolder } from "../storage/fixtures/stores.ts";
 
 function saved(config: object): string {
@@ -49,7 +49,7 @@ async function startedWith(execArgv: string[], permission?: object) {
   const emitWarning = vi.fn();
   vi.resetModules();
   vi.stubGlobal("process", { ...process, execArgv, permission, emitWarning, env: {} });
-  const { appFlags } = await import("../../src/base/app-flags.ts");
+  const { appFlags } = await import("../../src/base/system/app-flags.ts");
   return { appFlags, warnings: () => emitWarning.mock.calls.map(([message]) => message) };
 }
 afterEach(() => void vi.unstubAllGlobals());

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { periodOf } from "../../src/base/parse-time.ts";
+import { periodOf } from "../../src/base/time/parse-time.ts";
 
 test.each([
   ["2026", "2026-01-01", "2027-01-01"],

@@ -1,7 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
+import { RingReader, RingWriter, ringBufferBytes } from "../../src/base/bytes/ring-buffer.ts";
 import { seededRandom } from "../../src/base/random.ts";
-import { RingReader, RingWriter, ringBufferBytes } from "../../src/base/ring-buffer.ts";
 
 function ends(ringBytes: number) {
   const memory = new SharedArrayBuffer(8 + ringBufferBytes(ringBytes));
@@ -66,7 +66,7 @@ it("continues after its writer or its reader was replaced", () => {
 it("delivers every message intact from one thread to another", async () => {
   const ringBytes = 1 << 12;
   const memory = new SharedArrayBuffer(ringBufferBytes(ringBytes));
-  const module = new URL("../../src/base/ring-buffer.ts", import.meta.url).href;
+  const module = new URL("../../src/base/bytes/ring-buffer.ts", import.meta.url).href;
   const program = `
     const { workerData: memory } = require("node:worker_threads");
     (async () => {

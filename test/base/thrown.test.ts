@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { areDetails, describeThrown, detailsOf, headlineOf, withDetails } from "../../src/base/thrown.ts";
+import { areDetails, describeThrown, detailsOf, headlineOf, withDetails } from "../../src/base/errors/thrown.ts";
 import { receiveThrown, sendThrown } from "../../src/services/object/runner/thrown.ts";
 import { isPermanent, PermanentError } from "../../src/services/object/schedules/retry.ts";
 import { AWKWARD, fetchFailure } from "../services/object/fixtures/throwing.ts";

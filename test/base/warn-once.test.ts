@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { RaftError } from "../../src/base/errors.ts";
-import { warnOnce } from "../../src/base/warn-once.ts";
+import { RaftError } from "../../src/base/errors/errors.ts";
+import { warnOnce } from "../../src/base/errors/warn-once.ts";
 
 it("passes each message on once, and no more than 100", () => {
   const messages: string[] = [];

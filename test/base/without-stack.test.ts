@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { withoutStack } from "../../src/base/without-stack.ts";
+import { withoutStack } from "../../src/base/errors/without-stack.ts";
 
 describe("an error that is made without a stack", () => {
   it("still has its message, and later errors have their stacks", () => {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { failureLogger, untilNoneIsLeft } from "../../src/cli/etcd-failures.ts";
+import { failureLogger, untilNoneIsLeft } from "../../src/cli/etcd/failures.ts";
 import { startEtcd } from "../../src/services/etcd/index.ts";
 
 test("each member that fails is reported, and the wait ends with the last", async () => {

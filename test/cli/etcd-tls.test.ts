@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { type TlsFlags, tlsOf } from "../../src/cli/etcd-tls.ts";
+import { type TlsFlags, tlsOf } from "../../src/cli/etcd/tls.ts";
 import { limitsOf } from "../../src/services/etcd/limits.ts";
 import type { Method } from "../../src/services/etcd/transport/call.ts";
 import type { Exchange } from "../../src/services/etcd/transport/exchange.ts";

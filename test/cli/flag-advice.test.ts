@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseTime } from "../../src/base/parse-time.ts";
-import { messageOf } from "../../src/base/thrown.ts";
+import { messageOf } from "../../src/base/errors/thrown.ts";
+import { parseTime } from "../../src/base/time/parse-time.ts";
 import { withFlags } from "../../src/cli/flag-advice.ts";
 import { absent } from "../../src/cluster/directory/copies.ts";
 import { parseOptions } from "../../src/cluster/options/supervisor-options.ts";

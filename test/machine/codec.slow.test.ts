@@ -1,7 +1,7 @@
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { RaftError } from "../../src/base/errors.ts";
+import { RaftError } from "../../src/base/errors/errors.ts";
 import type { Applied } from "../../src/machine/apply.ts";
 import { decode, decodeResults, encode, encodeResults, encodeWithHeadroom, pack } from "../../src/machine/codec.ts";
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
-import { RaftError } from "../../src/base/errors.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
+import { RaftError } from "../../src/base/errors/errors.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { restore } from "../../src/index.ts";
 import { type Etcd, startEtcd } from "../../src/services/etcd/index.ts";

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { restore, type SupervisorOptions } from "../../src/index.ts";
 import { newDirectory, share } from "../actors/attach/shared.ts";
 import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";

@@ -846,7 +846,7 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "if (everyMs === undefined) return null;",
     "if (everyMs === undefined || at > 0) return null;",
   ]),
-  mutant("services/object/store/timers.ts", "many objects: timers run early", [
+  mutant("services/object/store/work/timers.ts", "many objects: timers run early", [
     "sortable(time + 1)",
     "sortable(time + 50)",
   ]),
@@ -870,7 +870,7 @@ const MANY_OBJECTS: readonly Mutant[] = [
   ]),
 ];
 
-const TASK_STORE = "services/object/store/tasks.ts";
+const TASK_STORE = "services/object/store/work/tasks.ts";
 const WORKER = "services/object/tasks/worker.ts";
 const ATTEMPT = "services/object/tasks/attempt.ts";
 

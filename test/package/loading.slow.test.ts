@@ -52,7 +52,7 @@ async function loadedIn(coverage: string): Promise<Loaded> {
  * @param needed the large packages that are loaded.
  */
 function expectLean(loaded: Loaded, maxFiles: number, unwanted: readonly string[], needed: string[] = []): void {
-  expect(loaded.modules).toContain("base/errors");
+  expect(loaded.modules).toContain("base/errors/errors");
   expect(loaded.modules.filter((module) => unwanted.some((path) => module.startsWith(path)))).toEqual([]);
   expect(loaded.files).toBeLessThanOrEqual(maxFiles);
   expect(loaded.packages.filter((name) => LARGE_PACKAGES.includes(name)).sort()).toEqual(needed);
@@ -109,7 +109,7 @@ test("the dashboard loads Hono, and no other tool", async () => {
 
 test("the live page loads nothing of the dashboard", async () => {
   const { threads } = await run(`import "flotilla/page";`);
-  expect(threads[0]?.modules).toContain("base/secret-url");
+  expect(threads[0]?.modules).toContain("base/system/secret-url");
   expect(threads[0]?.packages).not.toContain("hono");
 });
 
@@ -202,7 +202,7 @@ test("an archive in a folder loads no client for S3", async () => {
     import { Supervisor } from "flotilla";
     const supervisor = await Supervisor.start({ peers: 1, directory: "archived", archive: "archive" });
     await supervisor.stop();`);
-  expect(threadsOf(threads, "cluster/archive/folder-bucket")).not.toEqual([]);
+  expect(threadsOf(threads, "cluster/archive/buckets/folder-bucket")).not.toEqual([]);
   expect(threads.flatMap(({ packages }) => packages)).not.toContain("@aws-sdk");
 });
 

@@ -5,7 +5,7 @@ import { makeProject } from "./project.ts";
 
 /**
  * Resolves a new symbolic link after each step, and every millisecond during it. Prints the steps in
- * which Node.js did not follow one; see src/base/special-files.ts.
+ * which Node.js did not follow one; see src/base/system/special-files.ts.
  */
 const APP = `
   import { execFileSync } from "node:child_process";
@@ -13,7 +13,7 @@ const APP = `
   import { createRequire } from "node:module";
   import { createServer } from "node:net";
   import { open } from "flotilla";
-  import { removeFile, removeTree, removeTreeSync } from "./node_modules/flotilla/dist/base/busy-files.js";
+  import { removeFile, removeTree, removeTreeSync } from "./node_modules/flotilla/dist/base/system/busy-files.js";
 
   const { resolve } = createRequire(import.meta.url);
   mkdirSync("links");

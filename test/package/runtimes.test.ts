@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { afterEach, expect, it, vi } from "vitest";
-import { checkRuntime } from "../../src/base/runtime.ts";
+import { checkRuntime } from "../../src/base/system/runtime.ts";
 import { compiled } from "../built/compiled.ts";
 
 const REFUSAL = "flotilla's stores need a 64-bit Node.js, and this one is 32-bit (ia32): install a 64-bit build";

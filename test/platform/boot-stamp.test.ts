@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { isSameBoot, stampOf } from "../../src/base/boot-stamp.ts";
-import type { Boot } from "../../src/base/platform.ts";
+import type { Boot } from "../../src/base/system/platform.ts";
+import { isSameBoot, stampOf } from "../../src/cluster/directory/boot-stamp.ts";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

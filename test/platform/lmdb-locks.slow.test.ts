@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, inject, it, onTestFinished, vi } from "vitest";
-import { readLibc } from "../../src/base/platform.ts";
+import { readLibc } from "../../src/base/system/platform.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import * as copying from "../../src/storage/backup/copy-store.ts";
 import { LmdbStore, noGate } from "../../src/storage/index.ts";

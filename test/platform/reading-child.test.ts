@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { expect, test, vi } from "vitest";
-import { enclose } from "../../src/base/own-messages.ts";
+import { enclose } from "../../src/base/system/own-messages.ts";
 import { readStore } from "../../src/storage/inspection/read-store.ts";
 import { imitate } from "./fixtures/imitation.ts";
 

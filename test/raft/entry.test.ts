@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { InvariantError } from "../../src/base/errors.ts";
+import { InvariantError } from "../../src/base/errors/errors.ts";
 import {
   BATCH_HEADER_BYTES,
   type Batch,

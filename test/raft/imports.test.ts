@@ -50,24 +50,29 @@ const IMPURE = [
   "localeCompare",
 ];
 
+/** The paths of the modules of `raft` and `base`. */
+const OWN = /^(raft|base)\//;
+
 /** What the files that check the constructor's options may import besides. No rule of the algorithm uses a package. */
 const FOR_OPTIONS: Record<string, string> = {
   "raft/options.ts": "valibot",
-  "base/option-names.ts": "valibot",
-  "base/option-types.ts": "valibot",
-  "base/parse-strictly.ts": "valibot",
-  "base/misspelling.ts": "fastest-levenshtein",
-  "base/invalid-option.ts": "node:util",
+  "base/options/option-names.ts": "valibot",
+  "base/options/option-types.ts": "valibot",
+  "base/options/parse-strictly.ts": "valibot",
+  "base/options/misspelling.ts": "fastest-levenshtein",
+  "base/options/invalid-option.ts": "node:util",
 };
 
 describe("the algorithm is a function of its inputs", () => {
   it("has the files this test is about", () => {
-    expect(files.map((file) => file.name)).toEqual(expect.arrayContaining(["raft/raft.ts", "base/errors.ts"]));
+    expect(files.map((file) => file.name)).toEqual(expect.arrayContaining(["raft/raft.ts", "base/errors/errors.ts"]));
   });
 
   it.each(files)("$name imports only from its own folder and from base", ({ name, code }) => {
     const specifiers = [...code.matchAll(/(?:\bfrom|\bimport)\s*["']([^"']+)["']/g)].map((match) => match[1]);
-    const foreign = specifiers.filter((specifier) => !/^(\.|\.\.\/base)\/[a-z-]+\.ts$/.test(specifier ?? ""));
+    const foreign = specifiers.filter(
+      (specifier) => !OWN.test(specifier?.startsWith(".") ? posix.join(name, "..", specifier) : ""),
+    );
     expect(foreign).toEqual(name in FOR_OPTIONS ? [FOR_OPTIONS[name]] : []);
     expect(code.match(/\bfrom\s*["']/g)?.length ?? 0).toBe(specifiers.length);
   });

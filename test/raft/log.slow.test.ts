@@ -1,7 +1,7 @@
 import { deepStrictEqual, strictEqual } from "node:assert";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { InvariantError } from "../../src/base/errors.ts";
+import { InvariantError } from "../../src/base/errors/errors.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import { BATCH_HEADER_BYTES, type Batch, batchPosition } from "../../src/raft/entry.ts";
 import { Log } from "../../src/raft/log.ts";

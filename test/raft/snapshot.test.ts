@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { InvariantError } from "../../src/base/errors.ts";
+import { InvariantError } from "../../src/base/errors/errors.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import type { RaftOptions } from "../../src/raft/options.ts";
 import { Disk } from "./disk.ts";

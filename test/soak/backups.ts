@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { backup, restore } from "../../src/actors/backups.ts";
+import { backup, restore } from "../../src/actors/app/backups.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { startApp } from "./apps/start.ts";
 import { audit, type History, sleep } from "./load.ts";

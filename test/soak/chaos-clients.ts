@@ -1,4 +1,4 @@
-import type { RaftError } from "../../src/base/errors.ts";
+import type { RaftError } from "../../src/base/errors/errors.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Engine } from "../../src/cluster/client/engine.ts";
 import type { CompareAndSwapResult, KeyValueEntry, KvClient, KvReadOptions, SetResult } from "../../src/kv.ts";

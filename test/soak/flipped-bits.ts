@@ -1,7 +1,7 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { flipBits } from "../storage/fixtures/flip-bits.ts";
 import { sleep, until } from "./load.ts";
 import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";

@@ -1,7 +1,7 @@
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RaftError } from "../../src/base/errors.ts";
+import { RaftError } from "../../src/base/errors/errors.ts";
 import { hashSeed, seededRandom } from "../../src/base/random.ts";
 import * as testing from "../../src/tools/testing/index.ts";
 import { ChaosClients, type Perform } from "./chaos-clients.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../src/base/errors.ts";
+import type { RaftError } from "../../src/base/errors/errors.ts";
 import type * as hosts from "../../src/services/hosts/host.ts";
 import { EtcdServers } from "../services/hosts/etcd-servers.ts";
 import { sleep } from "./load.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { findCluster, storedPeersOf } from "../../src/cluster/directory/stored-cluster.ts";
 import { Draw } from "../../src/tools/testing/simulator/draw.ts";
 import { CHANGES, type Change, type ChangeName, optionsFor } from "./apps/changes.ts";

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import type * as backupsModule from "../../src/actors/backups.ts";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
+import type * as backupsModule from "../../src/actors/app/backups.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import type * as rebuildModule from "../../src/cluster/backup/rebuild.ts";
 import { findCluster, storedPeersOf } from "../../src/cluster/directory/stored-cluster.ts";
 import type * as etcdModule from "../../src/services/etcd/index.ts";
@@ -182,7 +182,7 @@ class Stage {
 
   /** Does what the command does, without the cost of a process. */
   async #runHere(tool: Tool): Promise<unknown> {
-    const { restore } = await load<typeof backupsModule>("actors/backups", this.#dist);
+    const { restore } = await load<typeof backupsModule>("actors/app/backups", this.#dist);
     const { rebuildPeers } = await load<typeof rebuildModule>("cluster/backup/rebuild", this.#dist);
     const { moveFromEtcd, moveToEtcd } = await load<typeof hostsModule>("services/hosts/index", this.#dist);
     const target = this.#directories.length === 1 ? (this.#directories[0] as string) : this.#directories;

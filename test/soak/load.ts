@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
-import { RaftError } from "../../src/base/errors.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
+import { RaftError } from "../../src/base/errors/errors.ts";
 
 /** Long enough for a busy machine. */
 const PATIENT = { timeoutMs: 60_000 };

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { runBurst } from "../../bench/helpers/burst.ts";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
-import type { RaftError } from "../../src/base/errors.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
+import type { RaftError } from "../../src/base/errors/errors.ts";
 import { sleep } from "./load.ts";
 import { type Figures, loadFlotilla, runForMinutes, type TimedSoakOptions } from "./script.ts";
 

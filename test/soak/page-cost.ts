@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Supervisor } from "../../src/actors/supervisor.ts";
+import { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { median } from "../../src/base/quantiles.ts";
 import { openLoop } from "../../src/tools/bench/harness/loops.ts";
 import { openPage } from "../../src/tools/page/index.ts";

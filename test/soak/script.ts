@@ -1,7 +1,7 @@
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import type * as flotilla from "../../src/actors/supervisor.ts";
+import type * as flotilla from "../../src/actors/app/supervisor.ts";
 
 interface CommonOptions {
   /** Decides when faults happen, and to which peers. */
@@ -34,8 +34,8 @@ export type Figures = Readonly<Record<string, string | number>>;
 
 /** Loads flotilla from its source or from the built package. */
 export async function loadFlotilla(dist: boolean): Promise<typeof flotilla> {
-  if (!dist) return import("../../src/actors/supervisor.ts");
-  const module = "../../dist/actors/supervisor.js";
+  if (!dist) return import("../../src/actors/app/supervisor.ts");
+  const module = "../../dist/actors/app/supervisor.js";
   return (await import(module)) as typeof flotilla;
 }
 

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
-import type { Peer } from "../../src/actors/peer-handle.ts";
-import type { Supervisor } from "../../src/actors/supervisor.ts";
+import type { Peer } from "../../src/actors/app/peer-handle.ts";
+import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { audit, Load, sleep, until } from "./load.ts";
 import { loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";

@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import type { Socket } from "node:net";
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { deferred } from "../../base/deferred.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import { codeOf } from "../../storage/files/system-calls.ts";
 import { connectSocket } from "../../storage/lock/liveness-socket.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";

@@ -1,4 +1,4 @@
-import type { RaftErrorCode } from "../../base/errors.ts";
+import type { RaftErrorCode } from "../../base/errors/errors.ts";
 import type { Port } from "../../cluster/client/channel.ts";
 import { type ChannelReply, type ChannelRequest, QUERY_OVERHEAD_BYTES } from "../../cluster/client/protocol.ts";
 import { decodeResults } from "../../machine/codec.ts";

@@ -1,8 +1,8 @@
 import { readSync } from "node:fs";
 import type { Socket } from "node:net";
 import Denque from "denque";
-import { unlessThrown } from "../../base/thrown.ts";
-import { unfilledBytes } from "../../base/unfilled-bytes.ts";
+import { unfilledBytes } from "../../base/bytes/unfilled-bytes.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import { queueMicrotask } from "../../timers.ts";
 import type { GuestMessage, OwnerMessage } from "./messages.ts";
 

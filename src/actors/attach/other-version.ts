@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 
 /**
  * Why this process may send no command to an owner, which would apply it by the rules of another version. Undefined if it may.

@@ -1,5 +1,5 @@
-import { backoff } from "../../base/backoff.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { backoff } from "../../base/time/backoff.ts";
 import { codeOf } from "../../storage/files/system-calls.ts";
 import { delay, performance } from "../../timers.ts";
 import { type Attachment, findOwner, type Search } from "./connect.ts";

@@ -1,5 +1,5 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import { Control } from "../../cluster/threads/control.ts";
 import { spawnThread } from "../../cluster/threads/thread.ts";
 import type { RelayApi, RelayData } from "./relay-thread.ts";

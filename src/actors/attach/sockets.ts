@@ -1,8 +1,8 @@
 import { readdir, rm, writeFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { join } from "node:path";
-import { removeTree } from "../../base/busy-files.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { removeTree } from "../../base/system/busy-files.ts";
 import { sharesPidNamespace } from "../../storage/lock/holder.ts";
 import { type LivenessSocket, openLivenessSocket } from "../../storage/lock/liveness-socket.ts";
 import { clearInterval, setInterval } from "../../timers.ts";

@@ -1,8 +1,8 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { RaftError } from "../../base/errors.ts";
-import { unlessThrown } from "../../base/thrown.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import { IDENTITY_FILE, SPARE_FILE } from "../../cluster/directory/identity-file.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
 import { type Holder, parseHolder } from "../../storage/lock/holder.ts";

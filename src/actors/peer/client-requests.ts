@@ -1,4 +1,4 @@
-import type { ErrorData } from "../../base/error-data.ts";
+import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { ChannelRequest, Consistency } from "../../cluster/client/protocol.ts";
 import { Queries, type QueryBatch } from "../../cluster/replica/queries.ts";
 import type { Replies } from "../../cluster/replica/replies.ts";

@@ -1,4 +1,4 @@
-import { deferred } from "../../base/deferred.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import type { Parent } from "../../cluster/threads/parent.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
 import type { PeerControl } from "../shared/protocol.ts";

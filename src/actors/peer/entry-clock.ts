@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import { MAX_SLEW } from "../../base/slew.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { MAX_SLEW } from "../../base/time/slew.ts";
 
 /*
  * A state machine's clock is the time in its entries, which the leader assigns. That time must never go back, so it
@@ -11,7 +11,7 @@ import { MAX_SLEW } from "../../base/slew.ts";
  * 3. For an hour every entry gets 13:00. No session expires, and no rate allows another task.
  *
  * So while the wall clock is behind the log, the log's time keeps running by the monotonic clock, slower by `MAX_SLEW`,
- * until the wall clock has caught up. Hosts do the same; see services/hosts/log-time.ts.
+ * until the wall clock has caught up. Hosts do the same; see services/hosts/log/log-time.ts.
  *
  * Invariant: a stamp is never before the last entry's time, and never before the wall clock.
  */

@@ -1,5 +1,5 @@
 import Denque from "denque";
-import type { ErrorData } from "../../base/error-data.ts";
+import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { Answer } from "../../cluster/replica/replies.ts";
 import type { Appended } from "../../raft/raft.ts";
 

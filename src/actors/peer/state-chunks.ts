@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { type ContentCursor, type OnDiskState, type Piece, pieceAt, START } from "../../machine/durable-content.ts";
 
 /** Where a chunk begins: `offset` bytes into the piece at `place`. After the last piece there is no place. */

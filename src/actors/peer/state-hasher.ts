@@ -1,7 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
-import { equalBytes } from "../../base/bytes.ts";
-import { RaftError } from "../../base/errors.ts";
-import { headlineOf, isInstance } from "../../base/thrown.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { headlineOf, isInstance } from "../../base/errors/thrown.ts";
 import type { FrozenState } from "../../cluster/replica/durable-state.ts";
 import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import { type ByteRange, EntryKind, packEntries } from "../../raft/entry.ts";

@@ -1,4 +1,4 @@
-import { fitted } from "../../base/memory-limit.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 
 /** How long changes accumulate, in minimum election timeouts. Writing them together is much cheaper than one by one. */
 const WAIT_ELECTIONS = 5;

@@ -2,8 +2,8 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs
 import { dirname, join } from "node:path";
 import { Packr } from "msgpackr/pack";
 import { Unpackr } from "msgpackr/unpack";
-import { RaftError } from "../../base/errors.ts";
-import { PRIVATE_FILE, PRIVATE_FOLDER } from "../../base/private-modes.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { PRIVATE_FILE, PRIVATE_FOLDER } from "../../base/system/private-modes.ts";
 import type { RaftRecord, RecordedStep, RecordSink, RecordStart } from "./record.ts";
 
 /** The maximum size of a record. The last frame of a truncated record says that the rest is missing. */

@@ -1,4 +1,4 @@
-import { crc32 } from "../../base/crc32.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
 import { getOrInsert } from "../../base/group.ts";
 import { markIn } from "../../machine/versions.ts";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";

@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { strictOptions } from "../../base/option-names.ts";
-import { FUNCTION, objectWith } from "../../base/option-types.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { FUNCTION, objectWith } from "../../base/options/option-types.ts";
 import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { Effects } from "../../raft/effects.ts";
 import { configurationIn, parseBatch } from "../../raft/entry.ts";

@@ -1,4 +1,4 @@
-import { tagged } from "../../base/error-data.ts";
+import { tagged } from "../../base/errors/error-data.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { FaultCall } from "../transport/faults.ts";
 import { POSITIONS } from "../transport/roster.ts";

@@ -1,4 +1,4 @@
-import { everyTick } from "../../base/ticks.ts";
+import { everyTick } from "../../base/time/ticks.ts";
 
 // A peer's thread shows its progress in one word of shared memory. The word is odd while the thread waits for other
 // threads, and each stretch of work has a new even value, beginning with 0 for the start.

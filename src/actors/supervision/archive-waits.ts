@@ -1,8 +1,8 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { errorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
-import type { Archiver } from "../../cluster/archive/archiver.ts";
-import { openArchiver } from "../../cluster/archive/open-archiver.ts";
+import { errorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
+import type { Archiver } from "../../cluster/archive/writing/archiver.ts";
+import { openArchiver } from "../../cluster/archive/writing/open-archiver.ts";
 import type { ArchiveAnswer } from "../../cluster/client/archived.ts";
 import { expendableIn } from "../../machine/expendable.ts";
 import { kindOfModule } from "../../machine/kinds.ts";

@@ -1,7 +1,7 @@
-import { RaftError } from "../../base/errors.ts";
-import type { Archiver } from "../../cluster/archive/archiver.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { hasWriters } from "../../cluster/archive/has-writers.ts";
-import type { Writers } from "../../cluster/archive/writers.ts";
+import type { Archiver } from "../../cluster/archive/writing/archiver.ts";
+import type { Writers } from "../../cluster/archive/writing/writers.ts";
 import type { ClusterCondition } from "../../cluster/monitoring/cluster-condition.ts";
 import type { SupervisorData } from "../shared/protocol.ts";
 import type { ArchiveWaits, ArchiveWaitsOptions } from "./archive-waits.ts";
@@ -51,7 +51,7 @@ export class Archiving {
     const { isActive, ...host } = this.#host;
     const settings = this.#data.settings.archive;
     if (settings !== undefined || (await hasWriters(Object.values((await host.stored()).present)))) {
-      const writers = await (await import("../../cluster/archive/open-writers.ts")).openWriters(host.stored);
+      const writers = await (await import("../../cluster/archive/writing/open-writers.ts")).openWriters(host.stored);
       if (settings !== undefined) {
         const { ArchiveWaits } = await import("./archive-waits.ts");
         this.waits = await ArchiveWaits.open(this.#data, { ...host, settings, writers });

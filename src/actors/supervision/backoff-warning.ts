@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import type { Clock } from "../../base/time/clock.ts";
 
 /** The timeout grows by this factor only after a stall beyond its default maximum. */
 const FACTOR = 8;

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { PeerStatus, StatusTable } from "../shared/status-table.ts";
 import type { Leadership } from "./leadership.ts";

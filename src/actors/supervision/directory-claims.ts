@@ -1,5 +1,5 @@
-import { fromErrorData } from "../../base/error-data.ts";
-import type { RaftError } from "../../base/errors.ts";
+import { fromErrorData } from "../../base/errors/error-data.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
 import type { Claim, ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
 import type { PeerId } from "../../raft/message.ts";
 

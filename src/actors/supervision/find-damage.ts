@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { RaftError } from "../../base/errors.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import { absent, localPeers } from "../../cluster/directory/copies.ts";
 import { IDENTITY_FILE } from "../../cluster/directory/identity-file.ts";
 import { withStallLimit } from "../../cluster/directory/stall-limit.ts";

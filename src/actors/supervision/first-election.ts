@@ -1,4 +1,4 @@
-import { deferred } from "../../base/deferred.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,5 +1,5 @@
-import { deferred } from "../../base/deferred.ts";
-import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
+import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import { salvageAdvice } from "../../cluster/directory/advice.ts";
 import { describeAbsences } from "../../cluster/directory/copies.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";

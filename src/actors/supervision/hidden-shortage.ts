@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { descriptorShortage, isShortage } from "../../storage/files/shortage.ts";
 
 /** The codes with which a thread fails if it cannot load the state machine, flotilla's own code, or LMDB. */

@@ -1,5 +1,5 @@
-import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../base/time/clock.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import type { Settings } from "../../cluster/options/settings.ts";
 import { membersOf } from "../../raft/configurations.ts";

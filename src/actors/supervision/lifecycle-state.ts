@@ -1,4 +1,4 @@
-import { invariant, RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isPermanent } from "../../storage/files/permanent-errors.ts";
 import { isShortage } from "../../storage/files/shortage.ts";

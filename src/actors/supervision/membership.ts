@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import type { Intent, Predecessor, Succession } from "../../cluster/directory/intents.ts";
 import { MAX_PEERS } from "../../cluster/directory/peer-names.ts";
 import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";

@@ -1,6 +1,6 @@
-import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
-import { tagged } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
+import { tagged } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../base/time/clock.ts";
 
 /** A step fails after this long without progress, or after `STALL_ELECTIONS` election timeouts if that is longer. */
 const STALL_MS = 30_000;

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { ArchivedLog, LogPage } from "../../cluster/archive/archived-log.ts";
 import type { IsExpendable } from "../../machine/expendable.ts";
 import { parseBatches } from "../../raft/entry.ts";

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { invariant, RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors/errors.ts";
 import type { ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";
 import type { Predecessor } from "../../cluster/directory/intents.ts";
 import type { PeerDirectory } from "../../cluster/directory/stored-cluster.ts";

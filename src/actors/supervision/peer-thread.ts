@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { deferred } from "../../base/deferred.ts";
-import { RaftError } from "../../base/errors.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { deferred } from "../../base/time/deferred.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import { createChannelMemory } from "../../cluster/client/channel-ends.ts";
 import { SupervisedThread, type SupervisedThreadOptions } from "../../cluster/threads/supervised-thread.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,5 +1,5 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { invariant, RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { invariant, RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import { WRITERS_FILE } from "../../cluster/archive/has-writers.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../../cluster/client/purge.ts";
 import type { ClusterDirectories } from "../../cluster/directory/cluster-directories.ts";

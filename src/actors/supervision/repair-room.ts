@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { Space } from "../../cluster/directory/peer-folders.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { performance } from "../../timers.ts";

@@ -1,7 +1,7 @@
 import { access } from "node:fs/promises";
-import { backoff } from "../../base/backoff.ts";
-import { errorData } from "../../base/error-data.ts";
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { errorData } from "../../base/errors/error-data.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
+import { backoff } from "../../base/time/backoff.ts";
 import type { Space } from "../../cluster/directory/peer-folders.ts";
 import { isReplacement, nextReplacement, rootOf } from "../../cluster/directory/replacement-names.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";

@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import type { Intent, Predecessor, Succession } from "../../cluster/directory/intents.ts";
 import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";
 import { membersOf } from "../../raft/configurations.ts";

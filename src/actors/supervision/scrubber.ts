@@ -1,6 +1,6 @@
-import { type Backoff, backoff } from "../../base/backoff.ts";
-import { errorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
+import { errorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Backoff, backoff } from "../../base/time/backoff.ts";
 import type { EventData, ScrubData } from "../../cluster/monitoring/cluster-event.ts";
 import type { ScrubFinding } from "../../cluster/monitoring/scrub-report.ts";
 import type { ScrubSettings } from "../../cluster/options/settings.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import type { Settings } from "../../cluster/options/settings.ts";
 import { stopWarning } from "../../cluster/replica/stop-warning.ts";

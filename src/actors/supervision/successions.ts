@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { isSamePath } from "../../base/real-path.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { isSamePath } from "../../base/system/real-path.ts";
 import { isSamePair, type Succession } from "../../cluster/directory/intents.ts";
 import { isReplacement } from "../../cluster/directory/replacement-names.ts";
 import type { ClusterConfiguration } from "../../cluster/monitoring/cluster-event.ts";

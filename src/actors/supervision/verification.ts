@@ -1,5 +1,5 @@
 import { access } from "node:fs/promises";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import type { Verify } from "../../cluster/options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";

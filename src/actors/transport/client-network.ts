@@ -1,4 +1,4 @@
-import { RaftError, type Warn } from "../../base/errors.ts";
+import { RaftError, type Warn } from "../../base/errors/errors.ts";
 import type { Random } from "../../base/random.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { type CheckedRule, DRAWN_RULES, type FaultTable, REORDER_MS } from "./faults.ts";

@@ -1,8 +1,8 @@
 import { inspect } from "node:util";
-import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN, numberIn, optionType } from "../../base/option-types.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { BOOLEAN, numberIn, optionType } from "../../base/options/option-types.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import { checkLabrpcProfile, type LabrpcProfile } from "./labrpc.ts";

@@ -1,5 +1,5 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import type { RingReader } from "../../base/ring-buffer.ts";
+import type { RingReader } from "../../base/bytes/ring-buffer.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { type Endpoint, type LinkMemory, LinkTable } from "./link-memory.ts";
 import type { Roster } from "./roster.ts";

@@ -1,5 +1,5 @@
-import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN } from "../../base/option-types.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { BOOLEAN } from "../../base/options/option-types.ts";
 import { below, type Random } from "../../base/random.ts";
 
 /**

@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
-import { invariant } from "../../base/errors.ts";
-import { fitted } from "../../base/memory-limit.ts";
-import { RingReader, RingWriter, ringBufferBytes } from "../../base/ring-buffer.ts";
+import { RingReader, RingWriter, ringBufferBytes } from "../../base/bytes/ring-buffer.ts";
+import { invariant } from "../../base/errors/errors.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { POSITIONS, type Roster, type Slot } from "./roster.ts";
 

@@ -1,4 +1,4 @@
-import type { RingWriter } from "../../base/ring-buffer.ts";
+import type { RingWriter } from "../../base/bytes/ring-buffer.ts";
 import type { Outgoing } from "../../raft/effects.ts";
 import type { Message, PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";

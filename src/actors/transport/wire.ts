@@ -1,6 +1,6 @@
-import { copyShared, getUint32, small } from "../../base/bytes.ts";
-import { InvariantError, invariant } from "../../base/errors.ts";
-import { unfilledBytes } from "../../base/unfilled-bytes.ts";
+import { copyShared, getUint32, small } from "../../base/bytes/bytes.ts";
+import { unfilledBytes } from "../../base/bytes/unfilled-bytes.ts";
+import { InvariantError, invariant } from "../../base/errors/errors.ts";
 import { parseBatches } from "../../raft/entry.ts";
 import type { InstallSnapshot, Message, MessageType, PeerId } from "../../raft/message.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";

@@ -1,4 +1,4 @@
-import { errorTagOf } from "../../base/error-data.ts";
+import { errorTagOf } from "../../base/errors/error-data.ts";
 import { ordinal } from "../../base/quantities.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 

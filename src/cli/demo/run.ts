@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { aborted } from "node:util";
-import type { Peer } from "../../actors/peer-handle.ts";
-import { Supervisor } from "../../actors/supervisor.ts";
+import type { Peer } from "../../actors/app/peer-handle.ts";
+import { Supervisor } from "../../actors/app/supervisor.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import type { Page } from "../../tools/page/open-page.ts";

@@ -1,6 +1,6 @@
-import type { Peer } from "../../actors/peer-handle.ts";
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../base/errors.ts";
+import type { Peer } from "../../actors/app/peer-handle.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { Random } from "../../base/random.ts";
 import { delay } from "../../timers.ts";
 

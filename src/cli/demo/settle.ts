@@ -1,5 +1,5 @@
+import type { Supervisor } from "../../actors/app/supervisor.ts";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
-import type { Supervisor } from "../../actors/supervisor.ts";
 import { delay } from "../../timers.ts";
 import { type History, keysOf } from "./attempts.ts";
 import type { FinalPeer } from "./verdict.ts";

@@ -1,5 +1,5 @@
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../base/errors.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { delay } from "../../timers.ts";
 import { type Attempt, commandOf, type History } from "./attempts.ts";
 import type { Figures } from "./figures.ts";

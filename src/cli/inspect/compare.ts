@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../base/errors.ts";
+import { Supervisor } from "../../actors/app/supervisor.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { writeIdentity } from "../../cluster/directory/identity-file.ts";
 import type { StoredCluster } from "../../cluster/directory/stored-cluster.ts";
 import type { ScrubFinding } from "../../cluster/monitoring/scrub-report.ts";

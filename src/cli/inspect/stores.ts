@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { isSamePath, realPathOf } from "../../base/real-path.ts";
-import { messageOf, unlessThrown } from "../../base/thrown.ts";
+import { messageOf, unlessThrown } from "../../base/errors/thrown.ts";
+import { isSamePath, realPathOf } from "../../base/system/real-path.ts";
 import { refuseOtherBoot } from "../../cluster/directory/boot-marker.ts";
 import { describeSpareUse, findIdentity, readIdentity } from "../../cluster/directory/identity-file.ts";
 import { findCluster, type StoredCluster, storedPeersOf } from "../../cluster/directory/stored-cluster.ts";

@@ -1,5 +1,5 @@
-import { enclose, onlyOwn } from "../../base/own-messages.ts";
-import { messageOf } from "../../base/thrown.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
 import { type Files, LoadError, type Outcome } from "../../tools/lab/grader/run-all.ts";
 import { listenForInterrupt } from "../interrupt.ts";
 import { checkOutput } from "../output.ts";

@@ -1,6 +1,6 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { enclose, onlyOwn } from "../../base/own-messages.ts";
+import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
 import { ownModule } from "../../home.ts";
 import { type Files, LoadError } from "../../tools/lab/grader/run-all.ts";
 import type { Reply, Request } from "./grading-process.ts";

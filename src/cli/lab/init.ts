@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { describeThrown } from "../../base/thrown.ts";
+import { describeThrown } from "../../base/errors/thrown.ts";
 import { kvSkeleton } from "../../tools/lab/grader/kv/skeleton.ts";
 import { skeletonFor } from "../../tools/lab/grader/skeleton.ts";
 import { UsageError } from "../../tools/text/usage-error.ts";

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { messageOf } from "../../base/thrown.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
 import { UsageError } from "../../tools/text/usage-error.ts";
 import { stdout } from "../output.ts";
 

@@ -1,12 +1,12 @@
 import { createReadStream } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { inChunks } from "../../base/chunks.ts";
-import { headerOf, textCell } from "../../base/csv.ts";
+import { inChunks } from "../../base/bytes/chunks.ts";
 import { nameOf } from "../../services/object/common/object-names.ts";
 import { objectLines } from "../../services/object/data/export.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
 import { textLines } from "../../services/object/data/text-lines.ts";
+import { headerOf, textCell } from "../../services/object/plain/csv.ts";
 import { printAll, stderr, stdout } from "../output.ts";
 import { inTemporaryFolder } from "../temporary-folder.ts";
 import { valueCell } from "./csv-cells.ts";

@@ -2,8 +2,8 @@ import { MAX_PAGE } from "../../services/object/common/limits.ts";
 import { classIn, QUEUE_MARK, queueIn } from "../../services/object/common/object-names.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
 import type { KeyedTimer, TimerPage } from "../../services/object/store/protocol.ts";
-import { errorOf, originOf, stackOf } from "../../services/object/store/work-filter.ts";
-import type { WorkFilter } from "../../services/object/store/work-protocol.ts";
+import { errorOf, originOf, stackOf } from "../../services/object/store/work/work-filter.ts";
+import type { WorkFilter } from "../../services/object/store/work/work-protocol.ts";
 import { indented, jsonOf, printable } from "./printable.ts";
 
 /** How many different errors of a queue or class are counted, since each may have an id of its own, and how many are shown. */

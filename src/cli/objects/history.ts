@@ -1,4 +1,4 @@
-import { parseTime } from "../../base/parse-time.ts";
+import { parseTime } from "../../base/time/parse-time.ts";
 import { storedEntries } from "../../services/object/data/history-lines.ts";
 import { STAND_INS } from "../../services/object/data/stand-ins.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";

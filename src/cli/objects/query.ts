@@ -1,12 +1,12 @@
 import { isObject } from "../../base/is-object.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { type SearchedIndex, typedRange } from "../../base/typed-range.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
 import type { IndexValue, PageOptions } from "../../services/object/classes/index-types.ts";
 import { MAX_PAGE, PAGE_SIZE } from "../../services/object/common/limits.ts";
 import { indexesOf } from "../../services/object/data/export.ts";
 import { STAND_INS } from "../../services/object/data/stand-ins.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
 import { type AskIndex, countAll, findPage } from "../../services/object/indexes/queries.ts";
+import { type SearchedIndex, typedRange } from "../../services/object/plain/typed-range.ts";
 import { decodeFields, parseWhole, type Whole } from "../../services/object/state/whole.ts";
 import { Decoder } from "../../services/object/values/decoder.ts";
 import { isTagged, type Json, type Tagged } from "../../services/object/values/format.ts";

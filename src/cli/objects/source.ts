@@ -1,4 +1,4 @@
-import { restore } from "../../actors/backups.ts";
+import { restore } from "../../actors/app/backups.ts";
 import { type RestoreResult, restoreInto } from "../../cluster/backup/make-cluster.ts";
 import { isEtcdSnapshot } from "../../services/etcd/snapshot/as-backup.ts";
 import { withSource } from "../../services/etcd/snapshot/source.ts";

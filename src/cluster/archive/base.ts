@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { parseBatches, sliceBatch } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
 import { type ArchiveFiles, DamagedFile, readAhead } from "./files.ts";

@@ -12,7 +12,7 @@ import {
   TAKEOVER_WINDOW,
   type TakeoverHeader,
 } from "./format.ts";
-import { findLogEnd } from "./log-end.ts";
+import { findLogEnd } from "./writing/log-end.ts";
 
 /** How many takeovers are searched for the one that has replaced a writer. Each costs dozens of requests. */
 const RECENT_TAKEOVERS = 100;

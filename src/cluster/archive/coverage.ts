@@ -1,10 +1,10 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { type Batch, EntryKind, EntryReader } from "../../raft/entry.ts";
 import type { ArchivedLog } from "./archived-log.ts";
 import { readEnd } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";
-import { recordedLoss } from "./search.ts";
-import type { Writers } from "./writers.ts";
+import { recordedLoss } from "./writing/search.ts";
+import type { Writers } from "./writing/writers.ts";
 
 const PAGE_BYTES = 1 << 20;
 

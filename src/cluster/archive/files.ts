@@ -1,9 +1,9 @@
-import { type Backoff, backoff } from "../../base/backoff.ts";
-import { type Clock, NODE_CLOCK, sleep } from "../../base/clock.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Backoff, backoff } from "../../base/time/backoff.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../base/time/clock.ts";
 import { parseBatches } from "../../raft/entry.ts";
-import type { Bucket } from "./bucket.ts";
-import { UnorderedListing } from "./bucket-rules.ts";
+import type { Bucket } from "./buckets/bucket.ts";
+import { UnorderedListing } from "./buckets/bucket-rules.ts";
 import {
   checksumOf,
   decodeFile,

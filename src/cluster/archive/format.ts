@@ -1,8 +1,8 @@
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import { equalBytes } from "../../base/bytes.ts";
-import { crc32 } from "../../base/crc32.ts";
-import { RaftError } from "../../base/errors.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { needsLatestFormat } from "../../machine/kind-rules.ts";
 import type { Batch } from "../../raft/entry.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";

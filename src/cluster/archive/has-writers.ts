@@ -1,6 +1,6 @@
 import { access } from "node:fs/promises";
 import { join } from "node:path";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 
 // Every start loads this module, and loads the rest of this folder only if it needs to.
 

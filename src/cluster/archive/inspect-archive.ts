@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { readBase, readManifest } from "./base.ts";
 import { listBases, readCatalog } from "./catalog.ts";
 import { type ArchiveFiles, DamagedFile } from "./files.ts";

@@ -1,10 +1,10 @@
 import { statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { isUrl, pathOfUrl } from "../../base/local-path.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { isUrl, pathOfUrl } from "../../base/options/local-path.ts";
 
 const EXPECTED = "s3://bucket/prefix, or the path or file: URL of a folder";
 const ENDPOINT = "For a store other than AWS, set AWS_ENDPOINT_URL to its address";

@@ -1,6 +1,6 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
+import { openBucket } from "./buckets/open-bucket.ts";
 import { ArchiveFiles } from "./files.ts";
-import { openBucket } from "./open-bucket.ts";
 
 /** A long restore must outlast a few seconds without a network. */
 const ATTEMPTS = 7;

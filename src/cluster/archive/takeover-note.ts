@@ -1,4 +1,4 @@
-import { isError } from "../../base/thrown.ts";
+import { isError } from "../../base/errors/thrown.ts";
 
 /** Called before a restore sends its first fence, and with `isCertain` once that is in the archive. */
 export type OnTakeover = (url: string, isCertain: boolean) => void;

@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
 import { Readable } from "node:stream";
 import { isAnyArrayBuffer } from "node:util/types";
-import { invalidOption } from "../../base/invalid-option.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 
 /** The path of a backup, or its bytes. On Node.js 20, the web stream of a file yields `ArrayBuffer`s. */
 export type BackupSource = string | AsyncIterable<Uint8Array | ArrayBuffer>;

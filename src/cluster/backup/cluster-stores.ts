@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { isSilence } from "../../storage/inspection/hung-disk.ts";

@@ -1,8 +1,8 @@
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { WritableStream } from "node:stream/web";
-import { RaftError } from "../../base/errors.ts";
-import { localPath } from "../../base/local-path.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { localPath } from "../../base/options/local-path.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { BackupOrigin } from "../../storage/backup/write-backup.ts";
 import { HungDisk } from "../../storage/inspection/hung-disk.ts";

@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { removeTree, renamePath } from "../../base/busy-files.ts";
-import { RaftError } from "../../base/errors.ts";
-import { isSamePath } from "../../base/real-path.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { removeTree, renamePath } from "../../base/system/busy-files.ts";
+import { isSamePath } from "../../base/system/real-path.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 import { copyStore } from "../../storage/backup/copy-store.ts";

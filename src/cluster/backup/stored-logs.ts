@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { Configuration } from "../../raft/entry.ts";
 import type { TermRun } from "../../raft/log.ts";
 import { compareLogs } from "../../raft/log-end.ts";

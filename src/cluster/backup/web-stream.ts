@@ -1,7 +1,7 @@
 import { Writable } from "node:stream";
 import type { WritableStream } from "node:stream/web";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { isError } from "../../base/thrown.ts";
+import { isError } from "../../base/errors/thrown.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 
 /**
  * Wraps a web stream, or the writable side of a web transform, and returns any other stream as it is. `pipeline` cannot

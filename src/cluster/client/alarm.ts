@@ -1,10 +1,10 @@
 import { inspect, types } from "node:util";
-import { backoff } from "../../base/backoff.ts";
-import type { Clock } from "../../base/clock.ts";
-import { type Outcome, RaftError, type RaftErrorCode, type Warn } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { MAX_SLEW } from "../../base/slew.ts";
-import { messageOf } from "../../base/thrown.ts";
+import { type Outcome, RaftError, type RaftErrorCode, type Warn } from "../../base/errors/errors.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { backoff } from "../../base/time/backoff.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { MAX_SLEW } from "../../base/time/slew.ts";
 import type { Proposed, WatchOptions } from "./call-options.ts";
 import type { Watch } from "./watch.ts";
 

@@ -1,5 +1,5 @@
-import { type Clock, sleep } from "../../base/clock.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Clock, sleep } from "../../base/time/clock.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import type { ArchiveRequest } from "./archived.ts";
 import type { Call } from "./call.ts";

@@ -1,8 +1,8 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { deferred } from "../../base/deferred.ts";
-import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
-import { strictOptions } from "../../base/option-names.ts";
+import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 import { aborted, late } from "./call-errors.ts";
 import { WAIT_NAMES } from "./call-options.ts";

@@ -1,5 +1,5 @@
-import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../base/errors.ts";
-import { withoutStack } from "../../base/without-stack.ts";
+import { RaftError, type RaftErrorCode, type RaftErrorInfo } from "../../base/errors/errors.ts";
+import { withoutStack } from "../../base/errors/without-stack.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Call } from "./call.ts";
 import type { StallCause } from "./stall-cause.ts";

@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { MILLISECONDS, numberIn, optionType, SIGNAL } from "../../base/option-types.ts";
-import type { PeerRef } from "../../base/peer-ref.ts";
+import { MILLISECONDS, numberIn, optionType, SIGNAL } from "../../base/options/option-types.ts";
+import type { PeerRef } from "../../base/options/peer-ref.ts";
 import { CONSISTENCIES, type Consistency } from "./protocol.ts";
 
 /** The options of all calls that wait for an answer. */

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
 import { type ByteRange, rangeBytes } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Consistency } from "./protocol.ts";

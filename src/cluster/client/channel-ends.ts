@@ -1,5 +1,5 @@
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import { small } from "../../base/bytes.ts";
+import { small } from "../../base/bytes/bytes.ts";
 import { CHANNEL_RING_BYTES, ChannelRingReader, ChannelRingWriter } from "./channel-ring.ts";
 import { type ChannelReply, type ChannelRequest, CONSISTENCIES, type Consistency } from "./protocol.ts";
 

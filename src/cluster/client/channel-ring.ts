@@ -1,5 +1,5 @@
-import { copyShared } from "../../base/bytes.ts";
-import { RingReader, RingWriter, ringBufferBytes } from "../../base/ring-buffer.ts";
+import { copyShared } from "../../base/bytes/bytes.ts";
+import { RingReader, RingWriter, ringBufferBytes } from "../../base/bytes/ring-buffer.ts";
 
 /*
  * A ring buffer in shared memory beside a MessagePort, in one direction, for messages of a few numbers and some bytes. All other

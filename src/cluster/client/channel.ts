@@ -1,9 +1,9 @@
 import { firstPassing } from "../../base/binary-search.ts";
-import type { Clock } from "../../base/clock.ts";
-import { deferred } from "../../base/deferred.ts";
-import { fromErrorData } from "../../base/error-data.ts";
-import type { RaftError } from "../../base/errors.ts";
-import { withoutStack } from "../../base/without-stack.ts";
+import { fromErrorData } from "../../base/errors/error-data.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { withoutStack } from "../../base/errors/without-stack.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { decodeResults } from "../../machine/codec.ts";
 import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, EntryKind, packRanges, rangeBytes } from "../../raft/entry.ts";

@@ -1,11 +1,11 @@
 import { randomInt } from "node:crypto";
 import * as v from "valibot";
-import type { Clock } from "../../base/clock.ts";
-import { deferred } from "../../base/deferred.ts";
-import { RaftError, type Warn } from "../../base/errors.ts";
-import { type OptionNames, strictOptions } from "../../base/option-names.ts";
-import { FUNCTION, numberIn, SIGNAL } from "../../base/option-types.ts";
-import { type PeerRef, peerIdOf } from "../../base/peer-ref.ts";
+import { RaftError, type Warn } from "../../base/errors/errors.ts";
+import { type OptionNames, strictOptions } from "../../base/options/option-names.ts";
+import { FUNCTION, numberIn, SIGNAL } from "../../base/options/option-types.ts";
+import { type PeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import { wholeOf } from "../../raft/entry.ts";

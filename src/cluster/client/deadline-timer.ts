@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/clock.ts";
+import type { Clock } from "../../base/time/clock.ts";
 
 /** After a run of the task, the next one waits `factor` times as long as it took, but at most `longestMs`. */
 const PAUSE = { factor: 8, longestMs: 100 } as const;

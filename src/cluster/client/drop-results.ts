@@ -1,5 +1,5 @@
-import { sleep } from "../../base/clock.ts";
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { sleep } from "../../base/time/clock.ts";
 import { ACKNOWLEDGEMENTS, packSessionCommand, type SessionHeader } from "../../machine/sessions.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import { Call, DEFAULT_OPTIONS, type Pipeline } from "./call.ts";

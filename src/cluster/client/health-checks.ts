@@ -1,8 +1,8 @@
-import type { Clock } from "../../base/clock.ts";
-import type { RaftError } from "../../base/errors.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { MILLISECONDS } from "../../base/option-types.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { MILLISECONDS } from "../../base/options/option-types.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import type { ClusterCondition } from "../monitoring/cluster-condition.ts";
 import { clusterProblems } from "../monitoring/cluster-problems.ts";
 import type { Health, HealthOptions, HealthProblem } from "../monitoring/health-report.ts";

@@ -1,5 +1,5 @@
-import type { Clock } from "../../base/clock.ts";
-import type { RaftError, Warn } from "../../base/errors.ts";
+import type { RaftError, Warn } from "../../base/errors/errors.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { Applied } from "../../machine/apply.ts";
 import type { ByteRange } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,4 +1,4 @@
-import { isSamePath } from "../../base/real-path.ts";
+import { isSamePath } from "../../base/system/real-path.ts";
 import { appliedBy, type ChannelReply } from "./protocol.ts";
 
 /*

@@ -1,6 +1,6 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { deferred } from "../../base/deferred.ts";
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { aborted } from "./call-errors.ts";
 import type { Channel } from "./channel.ts";

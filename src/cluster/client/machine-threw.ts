@@ -1,5 +1,5 @@
-import type { RaftError } from "../../base/errors.ts";
-import { withoutStack } from "../../base/without-stack.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { withoutStack } from "../../base/errors/without-stack.ts";
 import type { Thrown } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";
 import type { CallOptions } from "./call.ts";

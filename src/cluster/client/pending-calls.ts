@@ -1,6 +1,6 @@
-import { forgetAbort } from "../../base/abort.ts";
-import { invariant, type RaftError } from "../../base/errors.ts";
+import { invariant, type RaftError } from "../../base/errors/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
+import { forgetAbort } from "../../base/time/abort.ts";
 import { CallMeter, type CallOutcome } from "../monitoring/meter.ts";
 import type { Call } from "./call.ts";
 import { callError } from "./call-errors.ts";

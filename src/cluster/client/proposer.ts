@@ -1,10 +1,10 @@
 import * as v from "valibot";
-import { whenAborted } from "../../base/abort.ts";
-import { backoff } from "../../base/backoff.ts";
-import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
-import { invariant, type RaftError, type RaftErrorCode } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { MILLISECONDS } from "../../base/option-types.ts";
+import { invariant, type RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { MILLISECONDS } from "../../base/options/option-types.ts";
+import { whenAborted } from "../../base/time/abort.ts";
+import { backoff } from "../../base/time/backoff.ts";
+import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";

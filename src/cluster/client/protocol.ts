@@ -1,4 +1,4 @@
-import type { ErrorData } from "../../base/error-data.ts";
+import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { PeerDebugState } from "../monitoring/debug-state.ts";
 import type { AppliedEntry, TraceStep } from "../monitoring/trace.ts";

@@ -1,9 +1,9 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { deferred } from "../../base/deferred.ts";
-import { type ErrorData, errorData, fromErrorData } from "../../base/error-data.ts";
-import type { RaftError } from "../../base/errors.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { FUNCTION } from "../../base/option-types.ts";
+import { type ErrorData, errorData, fromErrorData } from "../../base/errors/error-data.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { FUNCTION } from "../../base/options/option-types.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, delay, performance, setTimeout, wallNow } from "../../timers.ts";
 import { aborted, causeOf, late } from "./call-errors.ts";

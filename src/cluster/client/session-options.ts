@@ -1,4 +1,4 @@
-import type { PeerRef } from "../../base/peer-ref.ts";
+import type { PeerRef } from "../../base/options/peer-ref.ts";
 import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";

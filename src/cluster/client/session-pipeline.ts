@@ -1,5 +1,5 @@
 import Denque from "denque";
-import { invariant, type RaftError } from "../../base/errors.ts";
+import { invariant, type RaftError } from "../../base/errors/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
 import { MAX_RESULTS, packOpenSession, SESSION_HEADER_BYTES, writeSessionHeader } from "../../machine/sessions.ts";
 import { wholeOf } from "../../raft/entry.ts";

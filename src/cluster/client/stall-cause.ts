@@ -1,4 +1,4 @@
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
 import { agreeing } from "../../base/quantities.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";

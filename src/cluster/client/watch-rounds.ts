@@ -1,4 +1,4 @@
-import { invariant, type RaftError } from "../../base/errors.ts";
+import { invariant, type RaftError } from "../../base/errors/errors.ts";
 import type { ByteRange } from "../../raft/entry.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import { callError } from "./call-errors.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { shellWord } from "./etcd-directory.ts";
 
 /** For a command that has not found a directory where it was last. */

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeFile, renamePath } from "../../base/busy-files.ts";
+import { removeFile, renamePath } from "../../base/system/busy-files.ts";
 import { inheritOwner } from "../../storage/files/owner.ts";
 import { hasDataFile } from "../../storage/lmdb/lmdb-file.ts";
 

@@ -1,12 +1,12 @@
 import { join } from "node:path";
-import { dependsOnClock, isSameBoot, stampOf } from "../../base/boot-stamp.ts";
-import { RaftError } from "../../base/errors.ts";
-import { readBoot } from "../../base/platform.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { readBoot } from "../../base/system/platform.ts";
 import { removeSynced, replaceSynced, syncNames } from "../../storage/files/durable-files.ts";
 import { readIfExists } from "../../storage/files/system-calls.ts";
 import { flushDataFile } from "../../storage/lmdb/flush.ts";
 import { hasDataFile } from "../../storage/lmdb/lmdb-file.ts";
 import type { Durability } from "../../storage/store.ts";
+import { dependsOnClock, isSameBoot, stampOf } from "./boot-stamp.ts";
 import type { Identity } from "./identity.ts";
 
 /*

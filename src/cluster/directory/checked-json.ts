@@ -1,4 +1,4 @@
-import { crc32 } from "../../base/crc32.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
 
 // A JSON object whose field `checksum` covers the other fields. It covers their values and not their text, so a file
 // that was saved with other line ends or indentation is still intact.

@@ -1,4 +1,4 @@
-import type { ErrorData } from "../../base/error-data.ts";
+import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { Intent, Predecessor } from "./intents.ts";
 import type { Space } from "./peer-folders.ts";
 import type { PeerDirectory, StoredCluster } from "./stored-cluster.ts";

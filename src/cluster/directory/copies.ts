@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
-import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 import { findPeer, type Identity, newIdentity, type PeerRecord } from "./identity.ts";
 import { mergeIntents } from "./intents.ts";
 

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
-import { removeTreeSync } from "../../base/busy-files.ts";
+import { removeTreeSync } from "../../base/system/busy-files.ts";
 import { isQuorum } from "../../raft/quorum.ts";
 import { removeSynced } from "../../storage/files/durable-files.ts";
 import { dataFile } from "../../storage/lmdb/lmdb-file.ts";

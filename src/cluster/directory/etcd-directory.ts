@@ -1,9 +1,9 @@
 import { constants, existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { RaftError } from "../../base/errors.ts";
-import { isAccessible } from "../../base/is-accessible.ts";
-import { platform } from "../../base/platform.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { isAccessible } from "../../base/system/is-accessible.ts";
+import { platform } from "../../base/system/platform.ts";
 
 /**
  * Rejects a data directory of etcd itself, its `member` folder, and the `snap` and `wal` folders inside that. A cluster

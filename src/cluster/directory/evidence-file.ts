@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeFile } from "../../base/busy-files.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { removeFile } from "../../base/system/busy-files.ts";
 import { writeBesideStore } from "./beside-store.ts";
 import { checkedText, isIntact } from "./checked-json.ts";
 

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { inspect } from "node:util";
 import * as v from "valibot";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { intentFields, mergeIntents, withDiscarded } from "./intents.ts";
 import { checkPeerName, DEFAULT_PEERS, MAX_PEERS } from "./peer-names.ts";
 

@@ -1,9 +1,9 @@
 import { existsSync, fdatasyncSync, readdirSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { type ErrorData, errorData } from "../../base/error-data.ts";
-import { invariant, type RaftError } from "../../base/errors.ts";
-import type { Moment } from "../../base/moment.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { type ErrorData, errorData } from "../../base/errors/error-data.ts";
+import { invariant, type RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import type { Moment } from "../../base/time/moment.ts";
 import { syncNames } from "../../storage/files/durable-files.ts";
 import { withOpen } from "../../storage/files/system-calls.ts";
 import { renewLockFile } from "../../storage/lmdb/lmdb-file.ts";

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { join, resolve } from "node:path";
 import { inspect } from "node:util";
-import { type ErrorData, errorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
-import { isSamePath } from "../../base/real-path.ts";
+import { type ErrorData, errorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { isSamePath } from "../../base/system/real-path.ts";
 import { Fence } from "../../storage/lock/fence.ts";
 import type { HeldLock } from "../../storage/lock/lock-renewer.ts";
 import type { Durability } from "../../storage/store.ts";

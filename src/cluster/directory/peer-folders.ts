@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, rmdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { removeTree, removeTreeSync } from "../../base/busy-files.ts";
-import { RaftError } from "../../base/errors.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { removeTree, removeTreeSync } from "../../base/system/busy-files.ts";
 import { renameSynced, syncNames } from "../../storage/files/durable-files.ts";
 import { folderMode, inheritOwner } from "../../storage/files/owner.ts";
 import { bytesOf } from "../../storage/files/size.ts";

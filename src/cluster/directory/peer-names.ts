@@ -1,6 +1,6 @@
 import * as v from "valibot";
-import { parseStrictly } from "../../base/parse-strictly.ts";
-import { platform } from "../../base/platform.ts";
+import { parseStrictly } from "../../base/options/parse-strictly.ts";
+import { platform } from "../../base/system/platform.ts";
 
 /** How many peers a cluster may have at one time. */
 export const MAX_PEERS = 64;

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { removeTree } from "../../base/busy-files.ts";
+import { removeTree } from "../../base/system/busy-files.ts";
 import { canFlush } from "../../storage/files/sync.ts";
 import { ignoring } from "../../storage/files/system-calls.ts";
 import type { DirectoryLock } from "../../storage/lock/directory-lock.ts";

@@ -1,5 +1,5 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 
 /** What {@link withStallLimit} gives to the work. */

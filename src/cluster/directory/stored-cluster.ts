@@ -1,9 +1,9 @@
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { type ErrorData, errorData, fromErrorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
-import { localPath } from "../../base/local-path.ts";
-import { realPathOf } from "../../base/real-path.ts";
+import { type ErrorData, errorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { localPath } from "../../base/options/local-path.ts";
+import { realPathOf } from "../../base/system/real-path.ts";
 import { codeOf } from "../../storage/files/system-calls.ts";
 import { HungDisk, reach } from "../../storage/inspection/hung-disk.ts";
 import { findHolder, isElsewhere } from "../../storage/lock/holder.ts";

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { removeTreeSync } from "../../base/busy-files.ts";
-import { RaftError } from "../../base/errors.ts";
-import { isSystemFile } from "../../base/platform.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { removeTreeSync } from "../../base/system/busy-files.ts";
+import { isSystemFile } from "../../base/system/platform.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { removeSynced, replaceSynced } from "../../storage/files/durable-files.ts";
 import { writeBootMarker } from "./boot-marker.ts";

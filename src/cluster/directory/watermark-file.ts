@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { unlessThrown } from "../../base/thrown.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import { reach } from "../../storage/inspection/hung-disk.ts";
 import { isBehind, type Watermark } from "../../storage/watermark.ts";
 import { writeBesideStore } from "./beside-store.ts";

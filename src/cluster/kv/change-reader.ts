@@ -1,5 +1,5 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
 import type { QueryOptions } from "../client/call-options.ts";

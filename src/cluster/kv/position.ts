@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { equalBytes } from "../../base/bytes.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 
 /**
  * A watch's progress: it has delivered all changes up to log entry `after`, and the first `told` changes of entry

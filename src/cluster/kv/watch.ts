@@ -1,8 +1,8 @@
 import { inspect } from "node:util";
 import * as v from "valibot";
-import { interruptible } from "../../base/interruptible.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { integerIn, SIGNAL, STRING } from "../../base/option-types.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { integerIn, SIGNAL, STRING } from "../../base/options/option-types.ts";
+import { interruptible } from "../../base/time/interruptible.ts";
 import { ChangeReader, type ChangeSource, unknownPosition } from "./change-reader.ts";
 import type { KeyFeeds } from "./key-feed.ts";
 import type { KeyValueChange } from "./map/key-value-types.ts";

@@ -1,5 +1,5 @@
-import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
-import type { RaftError } from "../../base/errors.ts";
+import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ScrubFinding, ScrubReport } from "./scrub-report.ts";
 import type { AppliedEntry, TraceStep } from "./trace.ts";

@@ -1,8 +1,8 @@
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { AsyncQueue } from "../../base/async-queue.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN, numberIn, SIGNAL } from "../../base/option-types.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { BOOLEAN, numberIn, SIGNAL } from "../../base/options/option-types.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { AsyncQueue } from "./async-queue.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
 import { IncidentTracker } from "./incidents.ts";
 import { EventMeter } from "./meter.ts";

@@ -1,7 +1,7 @@
 import { types } from "node:util";
-import type { RaftError, Warn } from "../../base/errors.ts";
-import { processWarning } from "../../base/process-warning.ts";
-import { headlineOf } from "../../base/thrown.ts";
+import type { RaftError, Warn } from "../../base/errors/errors.ts";
+import { processWarning } from "../../base/errors/process-warning.ts";
+import { headlineOf } from "../../base/errors/thrown.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
 
 /**

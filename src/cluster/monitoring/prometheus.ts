@@ -1,6 +1,6 @@
-import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
-import { strictOptions } from "../../base/option-names.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
 import type { Metric, MetricLabels } from "./metrics.ts";
 
 /** The options of `toPrometheus`. */

@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { withoutStack } from "../../base/without-stack.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { withoutStack } from "../../base/errors/without-stack.ts";
 import type { PeerId } from "../../raft/message.ts";
 
 /** A replay is long once this many consecutive samples have found it in progress. */

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
 import type { PeerId } from "../../raft/message.ts";
 
 /** What scrubbing found out about one peer. */

@@ -1,4 +1,4 @@
-import { invalidOption } from "../../base/invalid-option.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 
 /**
  * Refuses `directory` or `directories` if it is present and undefined, as from an environment variable that is not set.

@@ -1,4 +1,4 @@
-import type { ErrorData } from "../../base/error-data.ts";
+import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { encodeResults } from "../../machine/codec.ts";
 import { type Queries, queryReader, type WaitingQueries } from "./queries.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { Declaration } from "../../machine/versions.ts";
 import { majority } from "../../raft/quorum.ts";
 import { IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./deploy-advice.ts";

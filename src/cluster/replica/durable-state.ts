@@ -1,8 +1,8 @@
 import { eachAfter } from "../../base/each-after.ts";
-import { RaftError, type Warn } from "../../base/errors.ts";
+import { RaftError, type Warn } from "../../base/errors/errors.ts";
+import { warnOnce } from "../../base/errors/warn-once.ts";
 import { mergeChanges } from "../../base/merge-changes.ts";
 import { type SortedKeys, sortedKeysOf } from "../../base/sorted-keys.ts";
-import { warnOnce } from "../../base/warn-once.ts";
 import { decodeWithin, pack, packTransient } from "../../machine/codec.ts";
 import { type Entry, migrationEntry, resetReadings, runAsCommand } from "../../machine/command-clock.ts";
 import { checkDeclarations, contractWarning, storedVersionOf } from "../../machine/contract/declarations.ts";

@@ -1,4 +1,4 @@
-import { fitted } from "../../base/memory-limit.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 import type { DurableStateMachine } from "../../machine/state-machine.ts";
 import { EMPTY_SAVE } from "../../raft/effects.ts";
 import { type Batch, type Configuration, EntryReader } from "../../raft/entry.ts";

@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { isInstance, messageOf } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { isInstance, messageOf } from "../../base/errors/thrown.ts";
 import { reportProgress } from "../../machine/command-clock.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 

@@ -1,6 +1,6 @@
 import type { Session } from "node:inspector";
 import { isMainThread } from "node:worker_threads";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 
 /** How long a thread may take to answer. One that is paused or runs JavaScript answers at once, one in native code never. */
 const ANSWER_MS = 5_000;

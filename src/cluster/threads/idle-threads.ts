@@ -6,9 +6,9 @@ import {
   type Worker,
   type WorkerOptions,
 } from "node:worker_threads";
-import { deferred } from "../../base/deferred.ts";
-import { enclose, onlyOwn } from "../../base/own-messages.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
+import { deferred } from "../../base/time/deferred.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import type { RunReport, RunRequest } from "./serve-runs.ts";
 
 // The parent's side of the option `reuseThreads`; see serve-runs.ts.

@@ -1,5 +1,5 @@
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 
 /** The key of the environment data, of which a new thread inherits a copy. */
 const KEY = "flotilla.loadingModules";

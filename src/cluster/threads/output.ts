@@ -1,5 +1,5 @@
 import type { Worker } from "node:worker_threads";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import { nextIteration } from "../../timers.ts";
 
 // A thread's console output passes through each of its ancestors. Node.js keeps it in the thread until the parent asks

@@ -1,5 +1,5 @@
 import { type MessagePort, receiveMessageOnPort, type TransferListItem } from "node:worker_threads";
-import { enclose, isOwn, onlyOwn } from "../../base/own-messages.ts";
+import { enclose, isOwn, onlyOwn } from "../../base/system/own-messages.ts";
 
 /** A thread's channel to the thread that has started it. It passes only flotilla's own messages. */
 export class Parent {

@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { Piscina } from "piscina";
-import { forgetAbort, whenAborted } from "../../base/abort.ts";
-import { appFlags, onlyWith } from "../../base/app-flags.ts";
-import { heapLimits } from "../../base/memory-limit.ts";
+import { appFlags, onlyWith } from "../../base/system/app-flags.ts";
+import { heapLimits } from "../../base/system/memory-limit.ts";
+import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import { checkHome, ownModule } from "../../home.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
 import { delay } from "../../timers.ts";

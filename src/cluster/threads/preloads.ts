@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
-import { appFlags } from "../../base/app-flags.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { appFlags } from "../../base/system/app-flags.ts";
 import { isSource, ownModule } from "../../home.ts";
 
 /** Why a module needs the preloads, kept with `reuseThreads` so that no new thread must fail to find that out. */

@@ -1,7 +1,7 @@
-import { type Backoff, backoff } from "../../base/backoff.ts";
-import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
-import { type ErrorData, errorData, errorTagOf } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
+import { type ErrorData, errorData, errorTagOf } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Backoff, backoff } from "../../base/time/backoff.ts";
+import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
 import type { EventData } from "../monitoring/cluster-event.ts";

@@ -1,9 +1,9 @@
 import type { MessagePort } from "node:worker_threads";
-import { deferred } from "../../base/deferred.ts";
-import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
-import { messageOf } from "../../base/thrown.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { deferred } from "../../base/time/deferred.ts";
+import { withTimeout } from "../../base/time/with-timeout.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
 import { clearTimeout, nextIteration, setTimeout } from "../../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";

@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
 import { type TransferListItem, Worker, type WorkerOptions } from "node:worker_threads";
-import { appFlags, onlyWith } from "../../base/app-flags.ts";
-import { heapLimits } from "../../base/memory-limit.ts";
-import { enclose, isOwn } from "../../base/own-messages.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { appFlags, onlyWith } from "../../base/system/app-flags.ts";
+import { heapLimits } from "../../base/system/memory-limit.ts";
+import { enclose, isOwn } from "../../base/system/own-messages.ts";
 import { ownModule } from "../../home.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
 import { runInPool, type ThreadLease } from "./idle-threads.ts";

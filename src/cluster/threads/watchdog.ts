@@ -1,4 +1,4 @@
-import { everyTick } from "../../base/ticks.ts";
+import { everyTick } from "../../base/time/ticks.ts";
 import type { CurrentCall, MachineCalls } from "./machine-calls.ts";
 
 /**

@@ -1,6 +1,6 @@
-import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN, STRING } from "../../base/option-types.ts";
-import { messageOf } from "../../base/thrown.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { BOOLEAN, STRING } from "../../base/options/option-types.ts";
 import { isOldCommandRunning } from "../command-clock.ts";
 import type { StateRange } from "../state-machine.ts";
 

@@ -1,6 +1,6 @@
-import { invalidOption } from "../../base/invalid-option.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { MILLISECONDS } from "../../base/option-types.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { MILLISECONDS } from "../../base/options/option-types.ts";
 import type { ObjectHandle } from "../../index.ts";
 import { Runs } from "./actions/started-actions.ts";
 import { appOf } from "./data/app.ts";

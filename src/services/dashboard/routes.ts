@@ -1,5 +1,5 @@
 import { Hono } from "hono";
-import { messageOf } from "../../base/thrown.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
 import { ACTIONS } from "./actions/all.ts";
 import { begin, perform, review } from "./actions/flow.ts";
 import type { Context, Shared } from "./context.ts";

@@ -1,4 +1,4 @@
-import { invalidOption } from "../../base/invalid-option.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 
 /** Where the first member listens. The others use the following ports. */
 export interface Address {

@@ -1,4 +1,4 @@
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
 
 /** The gRPC status codes used here. */
 export const CODES = {

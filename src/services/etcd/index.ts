@@ -1,6 +1,6 @@
 /** `flotilla/etcd`: a cluster that serves etcd's v3 API to etcd clients. */
 
-import { checkRuntime } from "../../base/runtime.ts";
+import { checkRuntime } from "../../base/system/runtime.ts";
 
 export { EtcdError } from "./errors.ts";
 export { Etcd } from "./etcd.ts";

@@ -1,6 +1,6 @@
-import { fitted } from "../../base/memory-limit.ts";
-import { numberIn } from "../../base/option-types.ts";
-import { parseStrictly } from "../../base/parse-strictly.ts";
+import { numberIn } from "../../base/options/option-types.ts";
+import { parseStrictly } from "../../base/options/parse-strictly.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 
 /** Limits on clients, and the interval of progress notifications. Limits that etcd also has use etcd's default. */
 export interface Limits {

@@ -1,5 +1,5 @@
-import { type Clock, sleep } from "../../base/clock.ts";
-import { is, isRefusal, type RetryingClient } from "./etcd.ts";
+import { type Clock, sleep } from "../../base/time/clock.ts";
+import { is, isRefusal, type RetryingClient } from "./connection/etcd.ts";
 
 /** How long a host counts as up after its last keep-alive, in seconds. */
 const TTL_SECONDS = 10;

@@ -1,17 +1,17 @@
-import { type Clock, sleep } from "../../base/clock.ts";
+import { type Clock, sleep } from "../../base/time/clock.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import { INITIAL_STATE } from "../../storage/backup/backup-format.ts";
-import type { GenerationStarts } from "./generation-starts.ts";
 import type { HostLease } from "./host-lease.ts";
 import { join } from "./join.ts";
 import type { Guard, Manifest } from "./layout.ts";
-import { loadSnapshot, rehearse } from "./load-state.ts";
-import { type LogReader, restored } from "./log-reader.ts";
-import type { LogSizes } from "./log-sizes.ts";
-import type { LogTime } from "./log-time.ts";
+import type { GenerationStarts } from "./log/generation-starts.ts";
+import { type LogReader, restored } from "./log/log-reader.ts";
+import type { LogSizes } from "./log/log-sizes.ts";
+import type { LogTime } from "./log/log-time.ts";
+import { type PrefixClient, Replaced, type StartPoint, stampCopies } from "./log/stored-log.ts";
 import type { MachineReplica } from "./machine-replica.ts";
 import type { Presence } from "./presence.ts";
-import { type PrefixClient, Replaced, type StartPoint, stampCopies } from "./stored-log.ts";
+import { loadSnapshot, rehearse } from "./snapshots/load-state.ts";
 
 /** How often a start checks whether its version mark has been applied, in milliseconds. */
 const POLL_MS = 20;

@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { withoutStack } from "../../base/without-stack.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { withoutStack } from "../../base/errors/without-stack.ts";
 import { BaseEngine } from "../../cluster/client/base-engine.ts";
 import { AppEnd } from "../../cluster/client/channel-ends.ts";
 import { type Backend, Client } from "../../cluster/client/client.ts";

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { sleep } from "../../base/clock.ts";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { sleep } from "../../base/time/clock.ts";
 import { overlap } from "../../machine/kind-rules.ts";
+import { is } from "./connection/etcd.ts";
 import { newPast } from "./constructor-seed.ts";
-import { is } from "./etcd.ts";
 import {
   asText,
   decodeJson,
@@ -14,9 +14,9 @@ import {
   type Manifest,
   PREFIX_FORMAT,
 } from "./layout.ts";
+import { Replaced, readOutline, type StartPoint } from "./log/stored-log.ts";
 import { admitKinds } from "./prefix-kinds.ts";
 import { EXPIRY_MS, EXPIRY_POLL_MS, readHosts } from "./presence.ts";
-import { Replaced, readOutline, type StartPoint } from "./stored-log.ts";
 import { claim, replaceGuard, Takeover, type TakeoverOptions } from "./takeover.ts";
 
 interface JoinOptions extends TakeoverOptions {

@@ -1,6 +1,6 @@
-import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.ts";
-import { RaftError } from "../../base/errors.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes/bytes.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import type { FormerCluster } from "../../machine/command-clock.ts";
 import type { Kinds } from "../../machine/kind-rules.ts";
 

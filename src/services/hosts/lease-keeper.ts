@@ -1,8 +1,8 @@
-import { NODE_CLOCK } from "../../base/clock.ts";
+import { NODE_CLOCK } from "../../base/time/clock.ts";
 import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
-import { Failover } from "./failover.ts";
+import { Failover } from "./connection/failover.ts";
+import { Members } from "./connection/members.ts";
 import { KEEP_ALIVE_MS, KEEP_ALIVE_TIMEOUT_MS } from "./host-lease.ts";
-import { Members } from "./members.ts";
 import type { EtcdSettings } from "./settings.ts";
 
 /** The interval of checks while a renewal is overdue, in milliseconds. */

@@ -1,4 +1,4 @@
-import type { Warn } from "../../base/errors.ts";
+import type { Warn } from "../../base/errors/errors.ts";
 import { DurableState } from "../../cluster/replica/durable-state.ts";
 import { Replica } from "../../cluster/replica/replica.ts";
 import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
@@ -9,7 +9,7 @@ import { declarationOf } from "../../machine/versions.ts";
 import { EMPTY_SAVE } from "../../raft/effects.ts";
 import { MemoryDisk, MemoryStore } from "../../storage/memory.ts";
 import type { Code } from "./layout.ts";
-import { LogVersions } from "./log-versions.ts";
+import { LogVersions } from "./log/log-versions.ts";
 
 /** A state machine as a host holds it. */
 export interface MachineReplica {

@@ -1,9 +1,9 @@
 import { hostname } from "node:os";
 import * as v from "valibot";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { optionsObject } from "../../base/option-names.ts";
-import { BOOLEAN, numberIn } from "../../base/option-types.ts";
-import { parseStrictly } from "../../base/parse-strictly.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { optionsObject } from "../../base/options/option-names.ts";
+import { BOOLEAN, numberIn } from "../../base/options/option-types.ts";
+import { parseStrictly } from "../../base/options/parse-strictly.ts";
 import { optionsSchema } from "../../cluster/options/schema.ts";
 import { pendingBytesOf, type SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import type { AnyOptions } from "../../machine/class-types.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import {
   commandsOf,
   type Kinds,
@@ -11,7 +11,7 @@ import type { StateMachineKind } from "../../machine/kinds.ts";
 import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import { INITIAL_STATE } from "../../storage/backup/backup-format.ts";
 import { asText, type Code } from "./layout.ts";
-import { type PrefixReader, readPages, type StartPoint, stampLog } from "./stored-log.ts";
+import { type PrefixReader, readPages, type StartPoint, stampLog } from "./log/stored-log.ts";
 
 /*
  * A prefix belongs to one kind of state machine, by the rules for a directory: see actors/peer/kind-check.ts. The guard

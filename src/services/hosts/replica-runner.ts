@@ -1,9 +1,9 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { appFlags } from "../../base/app-flags.ts";
-import { deferred } from "../../base/deferred.ts";
-import { type ErrorData, errorData, fromErrorData } from "../../base/error-data.ts";
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { type ErrorData, errorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
+import { appFlags } from "../../base/system/app-flags.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../../cluster/client/purge.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import { stopWarning } from "../../cluster/replica/stop-warning.ts";

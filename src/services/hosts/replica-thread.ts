@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
-import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
-import { errorData } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
-import { monotonicNow } from "../../base/monotonic.ts";
+import { errorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
+import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { ChannelRequest } from "../../cluster/client/protocol.ts";
 import { loadMachine } from "../../cluster/replica/load-machine.ts";
 import { endWhenFailed } from "../../cluster/threads/end-when-failed.ts";
@@ -17,14 +17,14 @@ import { replaceTimeOrigin, setMachineClocks } from "../../machine/replace-clock
 import { announceRestore } from "../../machine/restores.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { delay, setImmediate } from "../../timers.ts";
+import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./connection/etcd.ts";
+import { Failover } from "./connection/failover.ts";
+import { Members } from "./connection/members.ts";
+import { checkOneCluster } from "./connection/one-cluster.ts";
 import { constructorSeedOf } from "./constructor-seed.ts";
-import { type Etcd, isRefusal, refusalOf, timeoutOf } from "./etcd.ts";
-import { Failover } from "./failover.ts";
 import { HostReplica, type HostReplicaOptions } from "./host-replica.ts";
 import { Layout } from "./layout.ts";
 import { type MachineReplica, replicaOf } from "./machine-replica.ts";
-import { Members } from "./members.ts";
-import { checkOneCluster } from "./one-cluster.ts";
 import type { EtcdSettings, HostData, PurgeRequest, ReplicaEvent } from "./settings.ts";
 
 // The thread of a host's replica: loads the state machine, connects to etcd, and then serves the app's calls.

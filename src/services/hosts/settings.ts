@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
-import type { ErrorData } from "../../base/error-data.ts";
-import type { RaftErrorCode } from "../../base/errors.ts";
+import type { ErrorData } from "../../base/errors/error-data.ts";
+import type { RaftErrorCode } from "../../base/errors/errors.ts";
 import type { PurgeAnswer, PurgeState } from "../../cluster/client/purge.ts";
 import type { ThreadReport } from "../../cluster/threads/supervised-thread.ts";
 import type { MachineSpec } from "../../machine/load.ts";

@@ -1,4 +1,4 @@
-import { getUint32 } from "../../base/bytes.ts";
+import { getUint32 } from "../../base/bytes/bytes.ts";
 import { BATCH_HEADER_BYTES, type Batch, parseBatches } from "../../raft/entry.ts";
 import { corrupt } from "../tables/codec.ts";
 import { type BackupHeader, readBlocks } from "./backup-format.ts";

@@ -1,5 +1,5 @@
-import { invariant } from "../../base/errors.ts";
-import { fitted } from "../../base/memory-limit.ts";
+import { invariant } from "../../base/errors/errors.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 import { areSameWrites, byKey, type FrozenTable, type MachineReads, type RecordWrite } from "../tables/records.ts";
 import { MachineChanges } from "./machine-changes.ts";
 import { type Progress, planRun, planRunRemoval, RUNS, readRuns, type Span, type StoredRun } from "./runs.ts";

@@ -1,4 +1,4 @@
-import { getUint32, setUint32 } from "../../base/bytes.ts";
+import { getUint32, setUint32 } from "../../base/bytes/bytes.ts";
 import { readRange } from "../../base/sorted-records.ts";
 import { PAGE_BYTES, PAGE_HEADER_BYTES } from "../lmdb/page-format.ts";
 import { CHECKSUM_BYTES, corrupt, sealMachineRecord, unsealMachineRecord } from "../tables/codec.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { InvariantError } from "../../base/errors.ts";
+import { InvariantError } from "../../base/errors/errors.ts";
 import { EMPTY_SAVE } from "../../raft/effects.ts";
 import { CHUNKS, takeSnapshot, withLog } from "./snapshot-steps.ts";
 import { type CaseBody, crashAndCheck, dataOf, type Subject } from "./subject.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { InvariantError } from "../../base/errors.ts";
+import { InvariantError } from "../../base/errors/errors.ts";
 import { CHUNKS, checkThoroughly, takeSnapshot, withLog } from "./snapshot-steps.ts";
 import { begin, type CaseBody, crashAndCheck, dataOf, EXISTING_STORE, free } from "./subject.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RaftError, type RaftErrorCode } from "../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
 import { EMPTY_SAVE, type Save, type SnapshotChunk } from "../../raft/effects.ts";
 import {
   type Batch,

@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.ts";
-import { crc32 } from "../../base/crc32.ts";
+import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes/bytes.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
 import { inheritOwner } from "./owner.ts";
 import { readIfExists } from "./system-calls.ts";
 

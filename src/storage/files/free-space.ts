@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
-import { removeFile } from "../../base/busy-files.ts";
+import { removeFile } from "../../base/system/busy-files.ts";
 import { inheritOwner } from "./owner.ts";
 
 /** The error codes for a full disk and an exhausted quota. LMDB gives their numbers, and Windows has none for the latter. */

@@ -1,5 +1,5 @@
 import { type BigIntStats, statSync } from "node:fs";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { codeOf } from "./system-calls.ts";
 
 /** The number of closed files examined per check. A large store has thousands, which are checked round-robin. */

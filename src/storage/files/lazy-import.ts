@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { descriptorShortage } from "./shortage.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { tagged } from "../../base/error-data.ts";
-import { RaftError } from "../../base/errors.ts";
+import { tagged } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 
 /** The error for an operation on the store in `path` that LMDB's locks have failed to protect. */
 export function locksLost(path: string, operation: string): RaftError {

@@ -1,7 +1,7 @@
 import { existsSync, lchownSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { modeInside } from "../../base/private-modes.ts";
-import { ANY_FILE } from "../../base/special-files.ts";
+import { modeInside } from "../../base/system/private-modes.ts";
+import { ANY_FILE } from "../../base/system/special-files.ts";
 
 /** Creates a folder if it is missing, but not its parent, which may be on a disk that has gone. */
 export function ensureFolder(path: string): void {

@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { isErrorCode, platform } from "../../base/platform.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { isErrorCode, platform } from "../../base/system/platform.ts";
 import { codeOf } from "./system-calls.ts";
 
 /** Errors that mean a file is unusable, no matter how often the operation is retried. */

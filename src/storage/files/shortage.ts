@@ -1,6 +1,6 @@
 import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
-import { isErrorCode } from "../../base/platform.ts";
+import { isErrorCode } from "../../base/system/platform.ts";
 
 /** The error codes for exhausted file descriptors, memory, processes or threads. */
 const NAMES = ["EMFILE", "ENFILE", "ENOMEM", "EAGAIN"] as const;

@@ -1,7 +1,7 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
 import { dirname } from "node:path";
-import { RaftError } from "../../base/errors.ts";
-import { platform } from "../../base/platform.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { platform } from "../../base/system/platform.ts";
 import type { Durability } from "../store.ts";
 import { codeOf, ignoringSync, withOpen } from "./system-calls.ts";
 

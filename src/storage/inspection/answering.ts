@@ -1,5 +1,5 @@
 import { on } from "node:events";
-import { isOwn } from "../../base/own-messages.ts";
+import { isOwn } from "../../base/system/own-messages.ts";
 import { ownModule } from "../../home.ts";
 import type { ReadableRecords } from "../tables/records.ts";
 

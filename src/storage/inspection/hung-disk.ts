@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { codeOf } from "../files/system-calls.ts";
 
 /** A reading process is abandoned once a single file operation has taken this many seconds. */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { readRange } from "../../base/sorted-records.ts";
 import { withoutSecret } from "../../machine/secret.ts";
 import { type Batch, batchPosition, type ConfigurationEntry, configurationIn, forEachEntry } from "../../raft/entry.ts";

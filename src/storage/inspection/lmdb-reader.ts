@@ -1,7 +1,7 @@
 import { accessSync, closeSync, existsSync } from "node:fs";
 import { basename } from "node:path";
-import { RaftError } from "../../base/errors.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import { ChangeBuffer } from "../buffer/change-buffer.ts";
 import { MachineChanges } from "../buffer/machine-changes.ts";
 import { readBookmark } from "../files/bookmark.ts";

@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { corrupt } from "../tables/codec.ts";
 import type { AnswererSpec } from "./answering.ts";
 import { inspectStore } from "./inspect-store.ts";

@@ -1,4 +1,4 @@
-import { type ErrorData, fromErrorData } from "../../base/error-data.ts";
+import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
 import { HungDisk } from "./hung-disk.ts";
 import { checkNotAborted, ReaderFailure, ReadingChild } from "./reading-child.ts";
 import type { ReadingOptions, ReadingTask } from "./reading-task.ts";

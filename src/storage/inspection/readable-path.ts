@@ -2,7 +2,7 @@ import { closeSync, constants, existsSync, openSync, readSync, statSync } from "
 import { appendFile, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { isAccessible } from "../../base/is-accessible.ts";
+import { isAccessible } from "../../base/system/is-accessible.ts";
 import { filesOf } from "../backup/copy-store.ts";
 import { dataFile, lockFile } from "../lmdb/lmdb-file.ts";
 import { findHolder } from "../lock/holder.ts";

@@ -1,11 +1,11 @@
 import { type ChildProcess, fork } from "node:child_process";
-import { removeTree } from "../../base/busy-files.ts";
-import { deferred } from "../../base/deferred.ts";
-import { RaftError } from "../../base/errors.ts";
-import { obstacleToFork } from "../../base/fork-obstacle.ts";
-import { enclose, onlyOwn } from "../../base/own-messages.ts";
-import { wasTerminated } from "../../base/platform.ts";
-import { printed } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { printed } from "../../base/errors/thrown.ts";
+import { removeTree } from "../../base/system/busy-files.ts";
+import { obstacleToFork } from "../../base/system/fork-obstacle.ts";
+import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
+import { wasTerminated } from "../../base/system/platform.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
 import { tellsOfShortage } from "../files/shortage.ts";
 import { HUNG_SECONDS, HungDisk } from "./hung-disk.ts";

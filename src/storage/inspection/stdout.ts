@@ -1,6 +1,6 @@
 import { fstatSync, writeFile } from "node:fs";
 import { promisify } from "node:util";
-import { platform } from "../../base/platform.ts";
+import { platform } from "../../base/system/platform.ts";
 
 /** Thrown when writing to stdout fails. Its `cause` is the system's error. */
 export class StdoutError extends Error {

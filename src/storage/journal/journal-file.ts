@@ -1,8 +1,8 @@
 import { closeSync, constants, fdatasyncSync, openSync, readFileSync, readSync, statSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { invariant } from "../../base/errors.ts";
-import { platform } from "../../base/platform.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { invariant } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { platform } from "../../base/system/platform.ts";
 import { writeZeros } from "../files/free-space.ts";
 import { syncFile, syncFolder } from "../files/sync.ts";
 import { codeOf } from "../files/system-calls.ts";

@@ -1,5 +1,5 @@
-import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes.ts";
-import { crc32 } from "../../base/crc32.ts";
+import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes/bytes.ts";
+import { crc32 } from "../../base/bytes/crc32.ts";
 import { keyBytes, keyText } from "../lmdb/machine-keys.ts";
 import { CHECKSUM_BYTES, corrupt, isSealed } from "../tables/codec.ts";
 import type { JournalPointer } from "../tables/layout.ts";

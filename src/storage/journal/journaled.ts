@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { invariant } from "../../base/errors.ts";
-import { fitted } from "../../base/memory-limit.ts";
+import { invariant } from "../../base/errors/errors.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 import { buffered } from "../buffer/buffered-records.ts";
 import { type BookmarkWriter, readBookmark } from "../files/bookmark.ts";
 import type { HeldFiles } from "../files/held-files.ts";

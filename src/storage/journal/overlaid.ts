@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { listFrom, sortedKeysOf } from "../../base/sorted-keys.ts";
 import type { NumberedTable, ReadableRecords, RecordWrite, Table } from "../tables/records.ts";
 

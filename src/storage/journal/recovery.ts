@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { Bookmark } from "../files/bookmark.ts";
 import { corrupt, decodeRecord } from "../tables/codec.ts";
 import type { JournalPointer } from "../tables/layout.ts";

@@ -10,8 +10,8 @@ import {
   writevSync,
 } from "node:fs";
 import { join } from "node:path";
-import { removeFile } from "../../base/busy-files.ts";
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
+import { removeFile } from "../../base/system/busy-files.ts";
 import type { HeldFiles } from "../files/held-files.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { syncFolder } from "../files/sync.ts";

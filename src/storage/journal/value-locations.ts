@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { isLongTable, type LongTable, type RecordWrite, type Table } from "../tables/records.ts";
 import type { LongValue } from "./journal-format.ts";
 

@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { getOrInsert } from "../../base/group.ts";
 import { BATCH_HEADER_BYTES, batchHeader } from "../../raft/entry.ts";
 import { placeKey, type ValueLocation } from "../journal/value-locations.ts";

@@ -1,6 +1,6 @@
 import { closeSync, openSync } from "node:fs";
-import { equalBytes } from "../../base/bytes.ts";
-import { fitted } from "../../base/memory-limit.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { fitted } from "../../base/system/memory-limit.ts";
 import type { PlaceWrite } from "../journal/value-locations.ts";
 import { corrupt, superseded } from "../tables/codec.ts";
 import { areSameWrites, byKey, type RecordWrite } from "../tables/records.ts";

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { closeSync, existsSync, openSync, readSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { delay, wallNow } from "../../timers.ts";
 import { writeZeros } from "../files/free-space.ts";
 

@@ -1,8 +1,8 @@
 import { randomInt } from "node:crypto";
 import fs, { closeSync, existsSync, fstatSync, openSync, statSync } from "node:fs";
 import type { RootDatabase, RootDatabaseOptions } from "lmdb";
-import { RaftError } from "../../base/errors.ts";
-import { platform } from "../../base/platform.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { platform } from "../../base/system/platform.ts";
 import { locksLost } from "../files/lost-locks.ts";
 import { pause } from "./commit-lock.ts";
 import { hasDestroyedMutexes, lockFile } from "./lmdb-file.ts";

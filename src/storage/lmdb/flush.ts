@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { type FileHandle, open, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { removeTree } from "../../base/busy-files.ts";
+import { removeTree } from "../../base/system/busy-files.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { dataFile } from "./lmdb-file.ts";
 

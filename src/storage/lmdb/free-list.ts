@@ -1,5 +1,5 @@
-import { equalBytes } from "../../base/bytes.ts";
-import { invariant } from "../../base/errors.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { damaged, type NamedTree, PageFile, type Version } from "./page-file.ts";
 import {
   byNumber,

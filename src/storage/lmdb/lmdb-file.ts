@@ -1,7 +1,7 @@
 import { accessSync, constants, mkdirSync, readSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { type Libc, platform, readLibc } from "../../base/platform.ts";
-import { PRIVATE_FOLDER } from "../../base/private-modes.ts";
+import { type Libc, platform, readLibc } from "../../base/system/platform.ts";
+import { PRIVATE_FOLDER } from "../../base/system/private-modes.ts";
 import { checkFreeSpace, writeZeros } from "../files/free-space.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { withOpen } from "../files/system-calls.ts";

@@ -1,5 +1,5 @@
-import { invariant, RaftError } from "../../base/errors.ts";
-import { platform } from "../../base/platform.ts";
+import { invariant, RaftError } from "../../base/errors/errors.ts";
+import { platform } from "../../base/system/platform.ts";
 import type { BookmarkWriter } from "../files/bookmark.ts";
 import { markDivergedSync } from "../files/divergence.ts";
 import { diskFullError } from "../files/free-space.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
 import { HeldFiles } from "../files/held-files.ts";
 import { locksLost } from "../files/lost-locks.ts";
 import type { Gate } from "../gate.ts";

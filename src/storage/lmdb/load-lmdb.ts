@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 
 /** What flotilla uses of lmdb. Its types omit `nativeAddon`. */
 export interface Lmdb extends Pick<typeof import("lmdb"), "open" | "ABORT"> {

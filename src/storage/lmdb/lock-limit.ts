@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { isErrorCode } from "../../base/platform.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { isErrorCode } from "../../base/system/platform.ts";
 import { performance } from "../../timers.ts";
 import { pause } from "./commit-lock.ts";
 

@@ -1,4 +1,4 @@
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 
 /*
  * The keys of all tables but `machine` as bytes, in the ordered encoding in which the `lmdb` package writes them. The

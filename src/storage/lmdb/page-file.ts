@@ -1,4 +1,4 @@
-import type { RaftError } from "../../base/errors.ts";
+import type { RaftError } from "../../base/errors/errors.ts";
 import { corrupt } from "../tables/codec.ts";
 import {
   type KeyOrder,

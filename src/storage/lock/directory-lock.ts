@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
-import { removeFile } from "../../base/busy-files.ts";
-import type { Moment } from "../../base/moment.ts";
+import { removeFile } from "../../base/system/busy-files.ts";
+import type { Moment } from "../../base/time/moment.ts";
 import { adviseIfDenied } from "../files/permanent-errors.ts";
 import { suspectAll } from "../suspect-store.ts";
 import { findHolder, heldHere, isOfThisBoot } from "./holder.ts";

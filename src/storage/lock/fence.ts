@@ -1,4 +1,4 @@
-import { type Moment, momentNow, msSince } from "../../base/moment.ts";
+import { type Moment, momentNow, msSince } from "../../base/time/moment.ts";
 
 /**
  * How long a holder may use its directory after it last confirmed that it holds the lock. A silent holder is replaced

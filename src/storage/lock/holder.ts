@@ -1,7 +1,8 @@
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { threadId } from "node:worker_threads";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import {
   isInContainer,
   isLocal,
@@ -10,8 +11,7 @@ import {
   readBoot,
   readBootId,
   readPidNamespace,
-} from "../../base/platform.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+} from "../../base/system/platform.ts";
 import { wallNow } from "../../timers.ts";
 import { codeOf, readIfExists } from "../files/system-calls.ts";
 import { probe } from "./liveness-socket.ts";

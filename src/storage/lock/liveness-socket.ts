@@ -2,10 +2,10 @@ import { randomUUID } from "node:crypto";
 import { chmodSync, lstatSync, renameSync, symlinkSync, unlinkSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join, resolve } from "node:path";
-import { removeFile } from "../../base/busy-files.ts";
-import { platform } from "../../base/platform.ts";
-import { ANY_FILE } from "../../base/special-files.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { removeFile } from "../../base/system/busy-files.ts";
+import { platform } from "../../base/system/platform.ts";
+import { ANY_FILE } from "../../base/system/special-files.ts";
 import { inheritOwner } from "../files/owner.ts";
 import { withOpen } from "../files/system-calls.ts";
 

@@ -1,11 +1,11 @@
 import { constants, copyFileSync, linkSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { removeFile, renamePath } from "../../base/busy-files.ts";
-import { RaftError } from "../../base/errors.ts";
-import { type Moment, momentNow } from "../../base/moment.ts";
-import { monotonicNow } from "../../base/monotonic.ts";
-import { isSystemFile } from "../../base/platform.ts";
-import { ANY_FILE } from "../../base/special-files.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { removeFile, renamePath } from "../../base/system/busy-files.ts";
+import { isSystemFile } from "../../base/system/platform.ts";
+import { ANY_FILE } from "../../base/system/special-files.ts";
+import { type Moment, momentNow } from "../../base/time/moment.ts";
+import { monotonicNow } from "../../base/time/monotonic.ts";
 import { delay } from "../../timers.ts";
 import { createSynced } from "../files/durable-files.ts";
 import { inheritOwner } from "../files/owner.ts";

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, fdatasyncSync, fstatSync, openSync, statSync, writeSync } from "node:fs";
-import { RaftError } from "../../base/errors.ts";
-import { type Moment, momentNow, msSince } from "../../base/moment.ts";
-import { isLocal, platform } from "../../base/platform.ts";
-import { unlessThrown } from "../../base/thrown.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { isLocal, platform } from "../../base/system/platform.ts";
+import { type Moment, momentNow, msSince } from "../../base/time/moment.ts";
 import { clearInterval, setInterval } from "../../timers.ts";
 import { isShortage } from "../files/shortage.ts";
 import { codeOf } from "../files/system-calls.ts";

@@ -1,6 +1,6 @@
-import { getUint32, setUint32 } from "../../base/bytes.ts";
-import { checksumOfRange, crc32, keyedChecksum } from "../../base/crc32.ts";
-import { InvariantError, type Outcome, RaftError } from "../../base/errors.ts";
+import { getUint32, setUint32 } from "../../base/bytes/bytes.ts";
+import { checksumOfRange, crc32, keyedChecksum } from "../../base/bytes/crc32.ts";
+import { InvariantError, type Outcome, RaftError } from "../../base/errors/errors.ts";
 import { type Batch, isExclusive, parseBatch, writableBatch } from "../../raft/entry.ts";
 import { isFull } from "../files/free-space.ts";
 import type { LongTable, Table } from "./records.ts";

@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { type Batch, batchPosition, sliceBatch } from "../../raft/entry.ts";
 import type { StoredLog } from "../../raft/log.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";

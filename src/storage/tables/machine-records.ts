@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { readRange } from "../../base/sorted-records.ts";
 import type { AppliedState, MachineChange } from "../store.ts";
 import { CHECKSUM_BYTES, corrupt, sealMachineRecord, unsealMachineRecord } from "./codec.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { type Batch, batchPosition, bootstrapBatch, type Configuration } from "../../raft/entry.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { StoredState, StoreIdentity, StoreOptions } from "../store.ts";

@@ -1,4 +1,4 @@
-import { invariant, RaftError } from "../../base/errors.ts";
+import { invariant, RaftError } from "../../base/errors/errors.ts";
 import { needsLatestFormat } from "../../machine/kind-rules.ts";
 import type { StateMachineKind } from "../../machine/kinds.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";

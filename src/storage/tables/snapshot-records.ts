@@ -1,4 +1,4 @@
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import type { SnapshotChunk } from "../../raft/effects.ts";
 import { isStreamed, type SnapshotInfo } from "../../raft/snapshot-info.ts";
 import type { AppliedState } from "../store.ts";

@@ -1,7 +1,7 @@
-import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { FUNCTION, integerIn, optionType, required, SIGNAL } from "../../base/option-types.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { FUNCTION, integerIn, optionType, required, SIGNAL } from "../../base/options/option-types.ts";
 import type { LoopRun } from "./harness/loops.ts";
 
 /** The values of each parameter of a benchmark, by its name. */

@@ -1,5 +1,5 @@
-import { invalidOption } from "../../base/invalid-option.ts";
 import { isObject } from "../../base/is-object.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 import type { Sample } from "./harness/figures.ts";
 import { Latencies } from "./harness/latencies.ts";
 import type { OpenLoopRun } from "./harness/loops.ts";

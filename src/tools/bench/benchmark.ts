@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { relative } from "node:path";
-import { RaftError } from "../../base/errors.ts";
-import { localPath } from "../../base/local-path.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { localPath } from "../../base/options/local-path.ts";
 import { wallNow } from "../../timers.ts";
 import { UsageError } from "../text/usage-error.ts";
 import { type BenchmarkOptions, type Combination, checkOptions, type ParameterLists } from "./benchmark-options.ts";

@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
-import { deferred } from "../../base/deferred.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
-import { messageOf } from "../../base/thrown.ts";
+import { deferred } from "../../base/time/deferred.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import { integer } from "../text/parsers.ts";

@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../actors/supervisor.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
 import type { MakeCall } from "./harness/clients.ts";
 import { CONDITION_OPTIONS, conditionsOf, notesOnReads, rowUnder } from "./harness/conditions.ts";

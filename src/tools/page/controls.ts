@@ -1,5 +1,5 @@
-import { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../base/errors.ts";
+import { Supervisor } from "../../actors/app/supervisor.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { type CommandObserver, observeCommands } from "../../cluster/client/command-observer.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,8 +1,8 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { Supervisor } from "../../actors/supervisor.ts";
-import { removeTreeSync } from "../../base/busy-files.ts";
-import { RaftError } from "../../base/errors.ts";
+import { Supervisor } from "../../actors/app/supervisor.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { removeTreeSync } from "../../base/system/busy-files.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { majority } from "../../raft/quorum.ts";
 

@@ -1,5 +1,5 @@
-import type { Faults, HeldFields, ScriptedFaults } from "../../actors/fault-control.ts";
-import type { LinkStatus } from "../../actors/link-status.ts";
+import type { Faults, HeldFields, ScriptedFaults } from "../../actors/app/fault-control.ts";
+import type { LinkStatus } from "../../actors/app/link-status.ts";
 import type { PeerStatus } from "../../actors/shared/status-table.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../../cluster/monitoring/debug-state.ts";

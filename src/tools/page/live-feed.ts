@@ -1,7 +1,7 @@
 import type { ServerResponse } from "node:http";
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { deferred } from "../../base/deferred.ts";
-import { monotonicNow } from "../../base/monotonic.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { deferred } from "../../base/time/deferred.ts";
+import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import type { Controls } from "./controls.ts";

@@ -1,5 +1,5 @@
 import * as v from "valibot";
-import { RaftError } from "../../base/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 
 const peer = v.string();
 const hold = v.literal("hold");

@@ -1,5 +1,5 @@
-import type { HeldMessage, Hold, ScriptedFaults } from "../../actors/fault-control.ts";
-import { RaftError } from "../../base/errors.ts";
+import type { HeldMessage, Hold, ScriptedFaults } from "../../actors/app/fault-control.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import type { HoldView } from "./frame.ts";
 import type { HoldAction } from "./manual-fault.ts";
 import type { Step } from "./test-code/steps.ts";

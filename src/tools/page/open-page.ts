@@ -1,9 +1,9 @@
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { RaftError } from "../../base/errors.ts";
-import { invalidOption } from "../../base/invalid-option.ts";
-import { admitted, closeServer, listenLocally, newToken } from "../../base/secret-url.ts";
-import { messageOf } from "../../base/thrown.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
+import { admitted, closeServer, listenLocally, newToken } from "../../base/system/secret-url.ts";
 import { Controls } from "./controls.ts";
 import { type PageDocument, pageHtml, withPolicy } from "./document.ts";
 import { LiveFeed } from "./live-feed.ts";

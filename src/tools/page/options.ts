@@ -1,5 +1,5 @@
-import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN, FUNCTION, integerIn, numberIn } from "../../base/option-types.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { BOOLEAN, FUNCTION, integerIn, numberIn } from "../../base/options/option-types.ts";
 
 /** The options of `openPage`. */
 export interface PageOptions {

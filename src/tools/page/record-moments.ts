@@ -1,5 +1,5 @@
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { monotonicNow } from "../../base/monotonic.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { Moment } from "./frame.ts";
 import { Moments } from "./moments.ts";
 

@@ -1,4 +1,4 @@
-import type { HeldFields } from "../../actors/fault-control.ts";
+import type { HeldFields } from "../../actors/app/fault-control.ts";
 import type { TracedMessage } from "../../cluster/monitoring/trace.ts";
 import { type AppendEntriesReply, type Message, NO_ROUND } from "../../raft/message.ts";
 

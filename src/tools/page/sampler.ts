@@ -1,6 +1,6 @@
-import type { LinkStatus } from "../../actors/link-status.ts";
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { monotonicNow } from "../../base/monotonic.ts";
+import type { LinkStatus } from "../../actors/app/link-status.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { HistogramValue } from "../../cluster/monitoring/metrics.ts";
 import type { MessageType } from "../../raft/message.ts";
 import { FLOWS } from "./flows.ts";

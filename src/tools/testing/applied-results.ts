@@ -1,4 +1,4 @@
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 import type { AppliedEntry, TracedOutcome } from "../../cluster/monitoring/trace.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { decode } from "../../machine/codec.ts";

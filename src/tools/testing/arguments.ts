@@ -1,7 +1,7 @@
 import type { GenericSchema } from "valibot";
 import { isObject } from "../../base/is-object.ts";
-import { objectWith, optionType } from "../../base/option-types.ts";
-import { parseStrictly } from "../../base/parse-strictly.ts";
+import { objectWith, optionType } from "../../base/options/option-types.ts";
+import { parseStrictly } from "../../base/options/parse-strictly.ts";
 
 export const CLUSTER = objectWith("a cluster that has started", "peers");
 export const HISTORY = objectWith("a History, or an array of operations", Symbol.iterator);

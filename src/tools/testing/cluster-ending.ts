@@ -1,5 +1,5 @@
-import type { Peer } from "../../actors/peer-handle.ts";
-import { messageOf } from "../../base/thrown.ts";
+import type { Peer } from "../../actors/app/peer-handle.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
 import { LabError } from "./lab-error.ts";
 import type { ClusterWatch } from "./watch.ts";
 

@@ -1,7 +1,7 @@
-import { RaftError } from "../../base/errors.ts";
-import { intendedName } from "../../base/misspelling.ts";
-import { BOOLEAN } from "../../base/option-types.ts";
-import { parseStrictly } from "../../base/parse-strictly.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { intendedName } from "../../base/options/misspelling.ts";
+import { BOOLEAN } from "../../base/options/option-types.ts";
+import { parseStrictly } from "../../base/options/parse-strictly.ts";
 import type { Trace } from "../../cluster/options/settings.ts";
 
 /**

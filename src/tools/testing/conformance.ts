@@ -1,5 +1,5 @@
-import { RaftError } from "../../base/errors.ts";
-import { processWarning } from "../../base/process-warning.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { processWarning } from "../../base/errors/process-warning.ts";
 import { checkArgument, LIST } from "./arguments.ts";
 import { type Conformance, checkCluster } from "./reference/check.ts";
 import type { IncarnationRecord } from "./reference/trace.ts";

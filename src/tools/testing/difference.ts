@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 import { isObject } from "../../base/is-object.ts";
 import { pathStep } from "../../base/plain-data.ts";
 import type { Applied } from "../../machine/apply.ts";

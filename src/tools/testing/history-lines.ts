@@ -1,4 +1,4 @@
-import { objectWith } from "../../base/option-types.ts";
+import { objectWith } from "../../base/options/option-types.ts";
 import { checkArgument, HISTORY } from "./arguments.ts";
 import type { ClientId } from "./history.ts";
 import { type CallField, readCall } from "./history-file/calls.ts";

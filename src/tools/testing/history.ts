@@ -1,6 +1,6 @@
-import { RaftError } from "../../base/errors.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { FUNCTION, oneOf, required } from "../../base/option-types.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { FUNCTION, oneOf, required } from "../../base/options/option-types.ts";
 import { performance } from "../../timers.ts";
 import { checkArgument } from "./arguments.ts";
 import { currentHost } from "./globals/host.ts";

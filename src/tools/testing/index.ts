@@ -1,7 +1,8 @@
 /** `flotilla/testing`: clusters with faults, objects in memory, a simulator, and checks of histories. */
 
-import { checkRuntime } from "../../base/runtime.ts";
+import { checkRuntime } from "../../base/system/runtime.ts";
 
+export type { Supervisor } from "../../actors/app/supervisor.ts";
 export type {
   Asked,
   Digest,
@@ -18,7 +19,6 @@ export type {
   RecordStart,
 } from "../../actors/recording/record.ts";
 export { RecordedRaft, type RecordTargets } from "../../actors/recording/recorded-raft.ts";
-export type { Supervisor } from "../../actors/supervisor.ts";
 export { type Cluster, type ClusterFor, type ClusterOptions, type Redeployable, spawnCluster } from "./cluster.ts";
 export { checkConformance } from "./conformance.ts";
 export {

@@ -1,5 +1,5 @@
 import type { RaftRecord, RecordedStep, RecordSink, RecordStart } from "../../actors/recording/record.ts";
-import { invariant } from "../../base/errors.ts";
+import { invariant } from "../../base/errors/errors.ts";
 
 /** Keeps the record of one incarnation in memory, for users who run the algorithm in their own thread. */
 export class MemoryRecord implements RecordSink {

@@ -1,6 +1,6 @@
-import { type Outcome, RaftError } from "../../base/errors.ts";
-import { strictOptions } from "../../base/option-names.ts";
-import { BOOLEAN } from "../../base/option-types.ts";
+import { type Outcome, RaftError } from "../../base/errors/errors.ts";
+import { strictOptions } from "../../base/options/option-names.ts";
+import { BOOLEAN } from "../../base/options/option-types.ts";
 import type { Client } from "../../cluster/client/client.ts";
 import type { ClusterWatch, Deployed } from "./watch.ts";
 

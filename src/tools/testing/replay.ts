@@ -8,7 +8,7 @@ import {
   type RecordStart,
 } from "../../actors/recording/record.ts";
 import { RecordedRaft } from "../../actors/recording/recorded-raft.ts";
-import { objectWith } from "../../base/option-types.ts";
+import { objectWith } from "../../base/options/option-types.ts";
 import { parseBatch } from "../../raft/entry.ts";
 import type { Message } from "../../raft/message.ts";
 import { checkArgument } from "./arguments.ts";

@@ -1,7 +1,7 @@
-import type { Supervisor } from "../../actors/supervisor.ts";
-import { virtualClockOf } from "../../base/cluster-clocks.ts";
-import { monotonicNow } from "../../base/monotonic.ts";
-import { FUNCTION } from "../../base/option-types.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { FUNCTION } from "../../base/options/option-types.ts";
+import { virtualClockOf } from "../../base/time/cluster-clocks.ts";
+import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";

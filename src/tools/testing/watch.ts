@@ -1,5 +1,5 @@
-import { type Clock, NODE_CLOCK } from "../../base/clock.ts";
-import { errorTagOf } from "../../base/error-data.ts";
+import { errorTagOf } from "../../base/errors/error-data.ts";
+import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { AppliedLog } from "./applied-log.ts";

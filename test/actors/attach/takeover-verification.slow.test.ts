@@ -21,7 +21,7 @@ const preloads = vi.hoisted((): string[] => []);
 
 vi.mock("../../../src/cluster/threads/thread.ts", async (original) => {
   const threads = await original<typeof import("../../../src/cluster/threads/thread.ts")>();
-  const { appFlags } = await import("../../../src/base/app-flags.ts");
+  const { appFlags } = await import("../../../src/base/system/app-flags.ts");
   const startRun: typeof threads.startRun = (module, options, flags = appFlags().common) =>
     threads.startRun(module, options, module.endsWith("supervisor-thread") ? [...flags, ...preloads] : flags);
   return { ...threads, startRun };

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { sleep, until } from "../../soak/load.ts";
 import { allFollow, applied, othersOf, Recorder, startCluster } from "../fixtures/cluster.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import type { RaftRecord } from "../../../src/actors/recording/record.ts";
 import { RecordFile, readRecord, recordPath } from "../../../src/actors/recording/record-file.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { findDifference } from "../../../src/tools/testing/difference.ts";
 import { readRecords } from "../../../src/tools/testing/read-records.ts";
 import { recordSchedule } from "../../tools/testing/recording.ts";

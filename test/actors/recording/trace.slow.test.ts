@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { ClusterEvent } from "../../../src/cluster/monitoring/cluster-event.ts";
 import type { TraceStep } from "../../../src/cluster/monitoring/trace.ts";
 import { until } from "../../soak/load.ts";

@@ -10,7 +10,7 @@ import { createStatusTable } from "../../../src/actors/shared/status-table.ts";
 import { createLinks } from "../../../src/actors/transport/link-memory.ts";
 import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import { wake } from "../../../src/actors/transport/wakeup.ts";
-import { momentNow } from "../../../src/base/moment.ts";
+import { momentNow } from "../../../src/base/time/moment.ts";
 import { AppEnd, createChannelMemory } from "../../../src/cluster/client/channel-ends.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
 import type { Settings } from "../../../src/cluster/options/settings.ts";

@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
-import type { Peer } from "../../../src/actors/peer-handle.ts";
+import type { Peer } from "../../../src/actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { askToFreeze, freezeIfAsked, isFrozen, thaw } from "../../../src/actors/shared/pause.ts";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
 import { until } from "../../soak/load.ts";
 import { allUp, applied, othersOf, Recorder, raftError, startCluster, startPatient } from "../fixtures/cluster.ts";
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { markWaiting, markWorking, watchPeerProgress } from "../../../src/actors/shared/progress.ts";
-import { everyTick } from "../../../src/base/ticks.ts";
+import { everyTick } from "../../../src/base/time/ticks.ts";
 
 test("only a peer that stays in one stretch of work is suspected, so an idle disk is never probed", async () => {
   const word = () => new Int32Array(new SharedArrayBuffer(4));

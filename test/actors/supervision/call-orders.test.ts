@@ -6,9 +6,9 @@ import { createStatusTable, StatusTable } from "../../../src/actors/shared/statu
 import { PeerLifecycle } from "../../../src/actors/supervision/peer-lifecycle.ts";
 import { PeerStops } from "../../../src/actors/supervision/peer-stops.ts";
 import { firstRoster } from "../../../src/actors/transport/roster.ts";
-import { NODE_CLOCK } from "../../../src/base/clock.ts";
-import { deferred } from "../../../src/base/deferred.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
+import { NODE_CLOCK } from "../../../src/base/time/clock.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import { type Call, orders, stateAfter } from "../fixtures/call-orders.ts";
 
 interface ThreadOptions {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { Peer } from "../../../src/actors/peer-handle.ts";
+import type { Peer } from "../../../src/actors/app/peer-handle.ts";
 import { allFollow, applied, othersOf, PATIENT, Recorder, startCluster } from "../fixtures/cluster.ts";
 
 const PUT = { op: "put", key: "k", value: 1 };

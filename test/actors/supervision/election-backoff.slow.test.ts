@@ -1,6 +1,6 @@
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
-import type { Peer } from "../../../src/actors/peer-handle.ts";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Peer } from "../../../src/actors/app/peer-handle.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { allFollow, PATIENT } from "../fixtures/cluster.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { FirstStart } from "../../../src/actors/supervision/first-start.ts";
-import { deferred } from "../../../src/base/deferred.ts";
-import type { ErrorData } from "../../../src/base/error-data.ts";
+import type { ErrorData } from "../../../src/base/errors/error-data.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";
 import type { RestartSettings } from "../../../src/cluster/threads/restarter.ts";
 import { raftError } from "../fixtures/cluster.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import type { Peer } from "../../../src/actors/peer-handle.ts";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Peer } from "../../../src/actors/app/peer-handle.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { until } from "../../soak/load.ts";
 import {
   allFollow,

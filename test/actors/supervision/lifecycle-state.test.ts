@@ -6,7 +6,7 @@ import {
   type Phase,
   transition,
 } from "../../../src/actors/supervision/lifecycle-state.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 
 const running = (phase: Phase) => ({ kind: "running", phase }) as const;
 const crashing = (phase: Phase) => ({ kind: "crashing", phase }) as const;

@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { SPARE_FILE } from "../../../src/cluster/directory/identity-file.ts";
 import { openCluster } from "../../../src/cluster/directory/open-cluster.ts";
 import { doomedName, keptName } from "../../../src/cluster/directory/peer-folders.ts";

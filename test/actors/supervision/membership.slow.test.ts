@@ -1,6 +1,6 @@
 import { readdirSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { until } from "../../soak/load.ts";
 import { expectEverywhere, underLoad } from "../fixtures/appends.ts";

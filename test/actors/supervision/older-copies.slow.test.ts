@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { backup } from "../../../src/actors/backups.ts";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { backup } from "../../../src/actors/app/backups.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { WATERMARK_FILE } from "../../../src/cluster/directory/watermark-file.ts";
 import { until } from "../../soak/load.ts";
 import { allUp, applied, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";

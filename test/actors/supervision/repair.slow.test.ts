@@ -2,7 +2,7 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { nextReplacement } from "../../../src/cluster/directory/replacement-names.ts";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { allFollow, allUp, PATIENT, Recorder, STEADY, startCluster, temporaryFolder } from "../fixtures/cluster.ts";

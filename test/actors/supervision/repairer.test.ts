@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { MemoryMembers, MIB, STORE_BYTES } from "../fixtures/memory-members.ts";
 
 vi.mock("../../../src/timers.ts", async (original) => ({

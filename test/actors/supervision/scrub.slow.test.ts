@@ -1,8 +1,8 @@
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, vi } from "vitest";
-import type { Peer } from "../../../src/actors/peer-handle.ts";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Peer } from "../../../src/actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { inspect } from "../../../src/cli/inspect.ts";
 import { durableKeyValueMap } from "../../../src/cluster/kv/map/durable-key-value.ts";
 import type { ScrubReport } from "../../../src/cluster/monitoring/scrub-report.ts";

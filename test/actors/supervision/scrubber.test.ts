@@ -1,7 +1,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { findDamage } from "../../../src/actors/supervision/find-damage.ts";
 import { Scrubber } from "../../../src/actors/supervision/scrubber.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { delay, nextIteration } from "../../../src/timers.ts";
 
 vi.mock("../../../src/actors/supervision/find-damage.ts", () => ({ findDamage: vi.fn() }));

@@ -2,7 +2,7 @@ import { constants } from "node:os";
 import { expect, it, onTestFinished } from "vitest";
 import { HiddenShortage } from "../../../src/actors/supervision/hidden-shortage.ts";
 import { isFatal } from "../../../src/actors/supervision/lifecycle-state.ts";
-import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../../src/base/errors/errors.ts";
 import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";
 import { Restarter } from "../../../src/cluster/threads/restarter.ts";
 

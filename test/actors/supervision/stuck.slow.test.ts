@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { applied, PATIENT, Recorder, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 import type { LoopingOptions } from "../fixtures/looping.ts";
 

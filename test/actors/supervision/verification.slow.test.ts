@@ -1,8 +1,8 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { Verification } from "../../../src/actors/supervision/verification.ts";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
 import { peerOf } from "../../../src/cluster/directory/identity.ts";
 import { readIdentity, writeIdentity } from "../../../src/cluster/directory/identity-file.ts";
 import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";

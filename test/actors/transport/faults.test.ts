@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FaultTable, type LinkRule } from "../../../src/actors/transport/faults.ts";
-import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../../src/base/errors/errors.ts";
 
 const PEERS = ["a", "b", "c", "d", "e"];
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeFrames, encodeFrames, forEachFrame, isRequest } from "../../../src/actors/transport/wire.ts";
-import { InvariantError } from "../../../src/base/errors.ts";
+import { InvariantError } from "../../../src/base/errors/errors.ts";
 import { type Batch, EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import type { AppendEntries, Message, MessageType } from "../../../src/raft/message.ts";
 

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import { withLogs } from "../../../src/cli/demo/logs.ts";
 import { type RunOptions, run } from "../../../src/cli/demo/run.ts";
 import { STEPS } from "../../../src/cli/demo/script.ts";

@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, truncateSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { inspect } from "../../../src/cli/inspect.ts";
 import { peerOf } from "../../../src/cluster/directory/identity.ts";
 import { readIdentity, SPARE_FILE, writeIdentity } from "../../../src/cluster/directory/identity-file.ts";

@@ -1,11 +1,11 @@
 import { crc32 } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { readCatalog } from "../../../src/cluster/archive/catalog.ts";
-import { withArchivedBackup } from "../../../src/cluster/archive/choose-base.ts";
 import { ArchiveFiles } from "../../../src/cluster/archive/files.ts";
 import { type BaseName, baseIn, pieceFile, pieceIn, segmentFile } from "../../../src/cluster/archive/format.ts";
 import { inspectFiles } from "../../../src/cluster/archive/inspect-archive.ts";
+import { withArchivedBackup } from "../../../src/cluster/archive/restoring/choose-base.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
 import { idOf, isListed, timesIn } from "./fixtures/random-run.ts";
 import { type Run, World, type WorldSettings } from "./fixtures/world.ts";

@@ -3,7 +3,7 @@ import { BaseUpload, readBase } from "../../../src/cluster/archive/base.ts";
 import { listBases } from "../../../src/cluster/archive/catalog.ts";
 import { ArchiveFiles, all } from "../../../src/cluster/archive/files.ts";
 import { baseFile, type Manifest, pieceFile, segmentFile, takeoverFile } from "../../../src/cluster/archive/format.ts";
-import { enforceRetention } from "../../../src/cluster/archive/retention.ts";
+import { enforceRetention } from "../../../src/cluster/archive/writing/retention.ts";
 import { World } from "./fixtures/world.ts";
 
 const FACTS = { header: {} as Manifest["header"], lastTerm: 1, position: 0 };

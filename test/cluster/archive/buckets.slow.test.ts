@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
-import type { Bucket } from "../../../src/cluster/archive/bucket.ts";
-import { openBucket } from "../../../src/cluster/archive/open-bucket.ts";
+import type { Bucket } from "../../../src/cluster/archive/buckets/bucket.ts";
+import { openBucket } from "../../../src/cluster/archive/buckets/open-bucket.ts";
 import { failureOf, namesIn } from "./fixtures/buckets.ts";
 import { hasMinio, type Minio, startMinio } from "./fixtures/minio.ts";
 

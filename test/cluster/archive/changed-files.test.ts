@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { ArchiveFiles } from "../../../src/cluster/archive/files.ts";
 import { segmentFile, takeoverFile } from "../../../src/cluster/archive/format.ts";
-import { writerFiles } from "../../../src/cluster/archive/open-writers.ts";
-import { enforceRetention } from "../../../src/cluster/archive/retention.ts";
-import { Writers } from "../../../src/cluster/archive/writers.ts";
+import { writerFiles } from "../../../src/cluster/archive/writing/open-writers.ts";
+import { enforceRetention } from "../../../src/cluster/archive/writing/retention.ts";
+import { Writers } from "../../../src/cluster/archive/writing/writers.ts";
 import type { Directory } from "./fixtures/model-cluster.ts";
 import { type Run, World } from "./fixtures/world.ts";
 

@@ -1,9 +1,9 @@
 import { describe, expect, test, vi } from "vitest";
-import { sleep } from "../../../src/base/clock.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
+import { sleep } from "../../../src/base/time/clock.ts";
 import { ArchiveFiles } from "../../../src/cluster/archive/files.ts";
 import { decodeFile, encodeFile, type LogHeader } from "../../../src/cluster/archive/format.ts";
-import { withRestoredTime } from "../../../src/cluster/archive/restored-time.ts";
+import { withRestoredTime } from "../../../src/cluster/archive/restoring/restored-time.ts";
 import type { RestoreResult } from "../../../src/cluster/backup/make-cluster.ts";
 import type { Entry } from "./fixtures/model-cluster.ts";
 import { idOf, restoreWithTime } from "./fixtures/random-run.ts";

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import type { Archiver } from "../../../src/cluster/archive/archiver.ts";
+import type { Archiver } from "../../../src/cluster/archive/writing/archiver.ts";
 import { type Run, World } from "./fixtures/world.ts";
 
 vi.mock("node:zlib", async (actual) => (await import("./fixtures/instant-zlib.ts")).instantZlib(await actual()));

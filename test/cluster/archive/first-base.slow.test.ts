@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { FolderBucket } from "../../../src/cluster/archive/folder-bucket.ts";
-import { openArchiver } from "../../../src/cluster/archive/open-archiver.ts";
-import { openWriters } from "../../../src/cluster/archive/open-writers.ts";
+import { FolderBucket } from "../../../src/cluster/archive/buckets/folder-bucket.ts";
+import { openArchiver } from "../../../src/cluster/archive/writing/open-archiver.ts";
+import { openWriters } from "../../../src/cluster/archive/writing/open-writers.ts";
 import { readCluster } from "../../../src/cluster/directory/stored-cluster.ts";
 import { lockDirectory } from "../../../src/storage/lock/directory-lock.ts";
 import { delay } from "../../../src/timers.ts";

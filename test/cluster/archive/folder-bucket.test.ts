@@ -4,8 +4,8 @@ import { chown, mkdir, mkdtemp, readdir, rm, stat, utimes, writeFile } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { FileQueue } from "../../../src/cluster/archive/file-queue.ts";
-import { FolderBucket } from "../../../src/cluster/archive/folder-bucket.ts";
+import { FileQueue } from "../../../src/cluster/archive/buckets/file-queue.ts";
+import { FolderBucket } from "../../../src/cluster/archive/buckets/folder-bucket.ts";
 import { failureOf, namesIn } from "./fixtures/buckets.ts";
 
 const system = vi.hoisted(() => ({ link: "works", aheadMs: 0 }));

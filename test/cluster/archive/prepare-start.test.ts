@@ -2,13 +2,13 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { access } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
-import type { RaftError } from "../../../src/base/errors.ts";
-import { withTimeout } from "../../../src/base/with-timeout.ts";
-import { openArchiver } from "../../../src/cluster/archive/open-archiver.ts";
-import { openWriters } from "../../../src/cluster/archive/open-writers.ts";
-import { prepareStart } from "../../../src/cluster/archive/prepare-start.ts";
-import { restoreArchive } from "../../../src/cluster/archive/restore-archive.ts";
+import type { RaftError } from "../../../src/base/errors/errors.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
+import { withTimeout } from "../../../src/base/time/with-timeout.ts";
+import { prepareStart } from "../../../src/cluster/archive/restoring/prepare-start.ts";
+import { restoreArchive } from "../../../src/cluster/archive/restoring/restore-archive.ts";
+import { openArchiver } from "../../../src/cluster/archive/writing/open-archiver.ts";
+import { openWriters } from "../../../src/cluster/archive/writing/open-writers.ts";
 import { newIdentity } from "../../../src/cluster/directory/identity.ts";
 import { IDENTITY_FILE, readIdentity, writeIdentity } from "../../../src/cluster/directory/identity-file.ts";
 import { beginRestore } from "../../../src/cluster/directory/unfinished-restore.ts";
@@ -22,7 +22,9 @@ vi.mock("node:fs/promises", async (original) => {
   return { ...fs, access: vi.fn(fs.access) };
 });
 // No wait times out unless a test says so.
-vi.mock("../../../src/base/with-timeout.ts", () => ({ withTimeout: vi.fn((promise: Promise<unknown>) => promise) }));
+vi.mock("../../../src/base/time/with-timeout.ts", () => ({
+  withTimeout: vi.fn((promise: Promise<unknown>) => promise),
+}));
 
 const SETTINGS = { everyMs: 1_000, retainMs: Number.POSITIVE_INFINITY, maxLogBytes: 0 };
 

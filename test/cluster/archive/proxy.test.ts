@@ -5,7 +5,7 @@ import { createServer as createSecureServer } from "node:https";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { inspect } from "node:util";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { proxyFor } from "../../../src/cluster/archive/proxy.ts";
+import { proxyFor } from "../../../src/cluster/archive/buckets/proxy.ts";
 import { failureOf } from "./fixtures/buckets.ts";
 import { refuse, serve } from "./fixtures/s3-server.ts";
 

@@ -1,11 +1,11 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { sleep } from "../../../src/base/clock.ts";
-import type { Bucket } from "../../../src/cluster/archive/bucket.ts";
-import { bucketFailure } from "../../../src/cluster/archive/bucket-rules.ts";
+import { sleep } from "../../../src/base/time/clock.ts";
+import type { Bucket } from "../../../src/cluster/archive/buckets/bucket.ts";
+import { bucketFailure } from "../../../src/cluster/archive/buckets/bucket-rules.ts";
 import { lastAfter } from "../../../src/cluster/archive/catalog.ts";
 import { ArchiveFiles } from "../../../src/cluster/archive/files.ts";
 import { segmentFile } from "../../../src/cluster/archive/format.ts";
-import { Writers } from "../../../src/cluster/archive/writers.ts";
+import { Writers } from "../../../src/cluster/archive/writing/writers.ts";
 import { checkedText } from "../../../src/cluster/directory/checked-json.ts";
 import type { Directory } from "./fixtures/model-cluster.ts";
 import { World } from "./fixtures/world.ts";

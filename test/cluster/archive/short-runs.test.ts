@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { BaseUpload } from "../../../src/cluster/archive/base.ts";
 import { ArchiveFiles } from "../../../src/cluster/archive/files.ts";
 import { type LogSegment, pieceFile, pieceIn } from "../../../src/cluster/archive/format.ts";
-import { abandonedPieces, writerUpload } from "../../../src/cluster/archive/unfinished-bases.ts";
+import { abandonedPieces, writerUpload } from "../../../src/cluster/archive/writing/unfinished-bases.ts";
 import { World } from "./fixtures/world.ts";
 
 vi.mock("node:zlib", async (actual) => (await import("./fixtures/instant-zlib.ts")).instantZlib(await actual()));

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { segmentFile } from "../../../src/cluster/archive/format.ts";
 import { notingTakeover } from "../../../src/cluster/archive/takeover-note.ts";
 import type { ModelProcess } from "./fixtures/model-store.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseTime } from "../../../src/base/parse-time.ts";
+import { parseTime } from "../../../src/base/time/parse-time.ts";
 import { timeText } from "../../../src/cluster/archive/times.ts";
 
 const TIME = Date.UTC(2026, 11, 24, 10, 15);

@@ -2,7 +2,7 @@ import { describe, expect, inject, test, vi } from "vitest";
 import { ArchiveFiles } from "../../../src/cluster/archive/files.ts";
 import { type BaseName, baseFile, baseIn, pieceFile, segmentFile } from "../../../src/cluster/archive/format.ts";
 import { inspectFiles } from "../../../src/cluster/archive/inspect-archive.ts";
-import { enforceRetention } from "../../../src/cluster/archive/retention.ts";
+import { enforceRetention } from "../../../src/cluster/archive/writing/retention.ts";
 import { checkedText } from "../../../src/cluster/directory/checked-json.ts";
 import { seeds } from "../../built/seed.ts";
 import { idOf } from "./fixtures/random-run.ts";

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { unlessThrown } from "../../../src/base/thrown.ts";
+import { unlessThrown } from "../../../src/base/errors/thrown.ts";
 import { type ArchiveOptions, enqueue, open, restore, Supervisor } from "../../../src/index.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { openInMemory } from "../../../src/tools/testing/index.ts";

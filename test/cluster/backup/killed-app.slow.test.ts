@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { restore } from "../../../src/actors/backups.ts";
+import { restore } from "../../../src/actors/app/backups.ts";
 import { PATIENT, Recorder, raftError, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { command } from "../../built/command.ts";
 import { soakSeed } from "../../built/seed.ts";

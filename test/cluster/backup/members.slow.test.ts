@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { backup, restore } from "../../../src/actors/backups.ts";
+import { backup, restore } from "../../../src/actors/app/backups.ts";
 import { inText } from "../../../src/cli/inspect/report.ts";
 import { restoreInto } from "../../../src/cluster/backup/make-cluster.ts";
 import { rebuildPeers } from "../../../src/cluster/backup/rebuild.ts";

@@ -6,7 +6,7 @@ import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { backup, restore } from "../../../src/actors/backups.ts";
+import { backup, restore } from "../../../src/actors/app/backups.ts";
 import { rebuildPeers } from "../../../src/cluster/backup/rebuild.ts";
 import {
   allUp,

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { inspect } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { nextIteration } from "../../../src/timers.ts";
 import { simulateCluster } from "../../../src/tools/testing/index.ts";
 import { oneReplica } from "./fixtures/one-replica.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { Client } from "../../../src/cluster/client/client.ts";
 import type { ClientFaults } from "../../../src/cluster/client/injected-faults.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { Leaders } from "../../../src/cluster/client/leaders.ts";
 
 it("a wait for the leader ends with its own signal, with the leader, or with the client", async () => {

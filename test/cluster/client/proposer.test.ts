@@ -2,7 +2,7 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { ClientNetwork } from "../../../src/actors/transport/client-network.ts";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Route } from "../../../src/cluster/client/call.ts";
 import { AppEnd } from "../../../src/cluster/client/channel-ends.ts";
 import { Client } from "../../../src/cluster/client/client.ts";

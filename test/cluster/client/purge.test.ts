@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { verdict } from "../../../src/cluster/client/call-errors.ts";
 import { Purge } from "../../../src/cluster/client/purge.ts";
 

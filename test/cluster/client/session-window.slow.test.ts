@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { ClientNetwork } from "../../../src/actors/transport/client-network.ts";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
-import type { ErrorData } from "../../../src/base/error-data.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import type { ErrorData } from "../../../src/base/errors/error-data.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { Proposed, WaitOptions } from "../../../src/cluster/client/call-options.ts";
 import { Client } from "../../../src/cluster/client/client.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, inject, it } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { simulateCluster } from "../../../src/tools/testing/index.ts";
 import { allFollow, allUp, PATIENT, raftError, startCluster } from "../../actors/fixtures/cluster.ts";
 

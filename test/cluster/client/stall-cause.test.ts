@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { PeerFailures } from "../../../src/cluster/client/stall-cause.ts";
 
 const VOTERS = ["p1", "p2", "p3"];

@@ -1,6 +1,6 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { nextIteration } from "../../../src/timers.ts";
 import { type SimulatedClusterOptions, simulateCluster } from "../../../src/tools/testing/index.ts";
 import { oneReplica } from "./fixtures/one-replica.ts";

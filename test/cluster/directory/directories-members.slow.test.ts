@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { readIdentity } from "../../../src/cluster/directory/identity-file.ts";
 import { open } from "../../../src/index.ts";
 import { allUp, applied, Recorder, raftError, startCluster } from "../../actors/fixtures/cluster.ts";

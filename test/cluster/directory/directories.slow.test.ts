@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { backup, restore } from "../../../src/actors/backups.ts";
-import { ownsDirectory, Supervisor } from "../../../src/actors/supervisor.ts";
+import { backup, restore } from "../../../src/actors/app/backups.ts";
+import { ownsDirectory, Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { findStores } from "../../../src/cli/inspect/stores.ts";
 import { rebuildPeers } from "../../../src/cluster/backup/rebuild.ts";
 import { readIdentity, writeIdentity } from "../../../src/cluster/directory/identity-file.ts";

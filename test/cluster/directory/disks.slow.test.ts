@@ -4,7 +4,7 @@ import { open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { Disk } from "../../../src/cluster/directory/disks/disk.ts";
 import { DiskSet } from "../../../src/cluster/directory/disks/disk-set.ts";
 import { emptyDirectories, unmount } from "../../actors/fixtures/directories.ts";

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { hideDoors } from "../../fixtures/hide-doors.ts";
 import { host, whyNoSurroundings } from "../../fixtures/surroundings.ts";
 import { startApp } from "../../soak/apps/start.ts";

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, rmdirSync } from "node:fs";
 import { expect, test, vi } from "vitest";
-import { writerFiles } from "../../../src/cluster/archive/open-writers.ts";
+import { writerFiles } from "../../../src/cluster/archive/writing/open-writers.ts";
 import { makeFolder } from "../../../src/cluster/directory/peer-folders.ts";
 import { emptyDirectories } from "../../actors/fixtures/directories.ts";
 

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { modeInside } from "../../../src/base/private-modes.ts";
+import { modeInside } from "../../../src/base/system/private-modes.ts";
 import { rebuildPeers } from "../../../src/cluster/backup/rebuild.ts";
 import { restore } from "../../../src/index.ts";
 import { allUp, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { chmodSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, inject, it } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { allUp, applied, Recorder, raftError, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 
 /** Objects that replace a file, so that no user can read it, not even root. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { PATIENT, startPatient, temporaryFolder } from "../../actors/fixtures/cluster.ts";

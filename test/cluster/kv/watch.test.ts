@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, it } from "vitest";
-import { RaftError, type RaftErrorCode } from "../../../src/base/errors.ts";
-import { peerIdOf } from "../../../src/base/peer-ref.ts";
+import { RaftError, type RaftErrorCode } from "../../../src/base/errors/errors.ts";
+import { peerIdOf } from "../../../src/base/options/peer-ref.ts";
 import type { QueryOptions } from "../../../src/cluster/client/call-options.ts";
 import { LaterWrites } from "../../../src/cluster/client/later-writes.ts";
 import { Restarts } from "../../../src/cluster/client/restarts.ts";

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { Metric } from "../../../src/cluster/monitoring/metrics.ts";
 import { open } from "../../../src/index.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";

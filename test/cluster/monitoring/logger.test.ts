@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import type { ClusterEvent } from "../../../src/cluster/monitoring/cluster-event.ts";
 import { type Logger, logEvent } from "../../../src/cluster/monitoring/logger.ts";
 import { allUp, Recorder, startCluster } from "../../actors/fixtures/cluster.ts";

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it, vi } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { CallMeter, DURATION_BOUNDS, EventMeter } from "../../../src/cluster/monitoring/meter.ts";
 import type { Metric, MetricLabels } from "../../../src/cluster/monitoring/metrics.ts";
 import { performance } from "../../../src/timers.ts";

@@ -1,6 +1,6 @@
 import Fastify from "fastify";
 import { expect, test } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { logWarning } from "../../../src/cluster/monitoring/logger.ts";
 
 test("a logger of pino gets the message and the error", () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { strictOptions } from "../../../src/base/option-names.ts";
-import { BOOLEAN, integerIn, oneOf, required } from "../../../src/base/option-types.ts";
+import { strictOptions } from "../../../src/base/options/option-names.ts";
+import { BOOLEAN, integerIn, oneOf, required } from "../../../src/base/options/option-types.ts";
 
 const NAMES = { timeoutMs: true, idempotencyKey: true, from: true, maxCommandBytes: true, seeds: true };
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
 import { Snapshotter } from "../../../src/cluster/replica/snapshotter.ts";

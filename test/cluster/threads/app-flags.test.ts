@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { classifyFlags, wordsOf } from "../../../src/base/app-flags.ts";
+import { classifyFlags, wordsOf } from "../../../src/base/system/app-flags.ts";
 
 describe("the flags that an app was started with", () => {
   it.each([

@@ -1,6 +1,6 @@
 import { Session } from "node:inspector";
 import { expect, it, onTestFinished } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import { isPausedInDebugger } from "../../../src/cluster/threads/debugger.ts";
 import { Supervisor } from "../../../src/index.ts";
 import { delay } from "../../../src/timers.ts";

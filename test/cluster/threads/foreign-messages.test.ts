@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { MessageChannel } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { enclose } from "../../../src/base/own-messages.ts";
+import { enclose } from "../../../src/base/system/own-messages.ts";
 import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { probeMachine } from "../../../src/cluster/replica/probe-machine.ts";
 import { Parent } from "../../../src/cluster/threads/parent.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { type CurrentCall, describeCall } from "../../../src/cluster/threads/machine-calls.ts";
 import { RestartPolicy } from "../../../src/cluster/threads/restarter.ts";
 

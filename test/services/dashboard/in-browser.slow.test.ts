@@ -1,6 +1,6 @@
 import type { RequestListener } from "node:http";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import type { Dashboard } from "../../../src/services/dashboard/index.ts";
 import { useReusedThreads } from "../../built/thread.ts";
 import { Browser, CHROMIUM, type Tab } from "../../tools/page/browser.ts";

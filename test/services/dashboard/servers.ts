@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import formbody from "@fastify/formbody";
 import Fastify from "fastify";
 import { onTestFinished } from "vitest";
-import { closeServer } from "../../../src/base/secret-url.ts";
+import { closeServer } from "../../../src/base/system/secret-url.ts";
 import type { Dashboard } from "../../../src/services/dashboard/index.ts";
 import { ADA } from "./visitor.ts";
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import { PermanentError } from "../../../src/index.ts";
 import { openClinic, senderOf, visit, withMethods } from "./visitor.ts";
 

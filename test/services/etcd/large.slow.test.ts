@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { etcdMachine, startEtcd } from "../../../src/services/etcd/index.ts";
 import { limitsOf } from "../../../src/services/etcd/limits.ts";
 import type { EtcdCommand } from "../../../src/services/etcd/machine.ts";

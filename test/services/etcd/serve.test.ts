@@ -1,6 +1,6 @@
 import { connect } from "node:http2";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { etcdMachine, serveEtcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { limitsOf } from "../../../src/services/etcd/limits.ts";
 import { Alarms } from "../../../src/services/etcd/member/alarms.ts";

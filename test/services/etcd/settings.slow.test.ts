@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { parseFlags } from "../../../src/cli/etcd-flags.ts";
+import { parseFlags } from "../../../src/cli/etcd/flags.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 import { writeCertificates } from "./operations/certificates.ts";
 import { ETCD, ETCD_VARIABLES } from "./operations/etcd-program.ts";

@@ -1,10 +1,10 @@
 import * as grpc from "@grpc/grpc-js";
 import { expect, it } from "vitest";
-import { NODE_CLOCK } from "../../../src/base/clock.ts";
+import { NODE_CLOCK } from "../../../src/base/time/clock.ts";
 import { EtcdError } from "../../../src/services/etcd/errors.ts";
-import { hasBulkWindow } from "../../../src/services/hosts/channel-options.ts";
-import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
-import { Failover, type MemberLinks } from "../../../src/services/hosts/failover.ts";
+import { hasBulkWindow } from "../../../src/services/hosts/connection/channel-options.ts";
+import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
+import { Failover, type MemberLinks } from "../../../src/services/hosts/connection/failover.ts";
 
 it("only the large reads of a start get the large window, and not while the link is slow", async () => {
   const windows: string[] = [];

@@ -2,7 +2,7 @@ import { buffer } from "node:stream/consumers";
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
-import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
+import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { join } from "../../../src/services/hosts/join.ts";
 import {
   decodeJson,
@@ -12,16 +12,16 @@ import {
   Layout,
   PREFIX_FORMAT,
 } from "../../../src/services/hosts/layout.ts";
-import { copyPrefix } from "../../../src/services/hosts/live-backup.ts";
-import { Mover } from "../../../src/services/hosts/move-in.ts";
-import { backupOf as moveOut } from "../../../src/services/hosts/move-out.ts";
 import {
   type PrefixClient,
   Replaced,
   readBatches,
   readOutline,
   readPages,
-} from "../../../src/services/hosts/stored-log.ts";
+} from "../../../src/services/hosts/log/stored-log.ts";
+import { copyPrefix } from "../../../src/services/hosts/moving/live-backup.ts";
+import { Mover } from "../../../src/services/hosts/moving/move-in.ts";
+import { backupOf as moveOut } from "../../../src/services/hosts/moving/move-out.ts";
 import type { BackupPart, OpenBackup } from "../../../src/storage/backup/read-backup.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { PREFIX, SimHost } from "./sim-host.ts";

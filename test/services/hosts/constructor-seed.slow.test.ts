@@ -2,12 +2,12 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { restore } from "../../../src/actors/backups.ts";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { restore } from "../../../src/actors/app/backups.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { Engine } from "../../../src/cluster/client/engine.ts";
 import { type Etcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";
-import { backupFromEtcd } from "../../../src/services/hosts/live-backup.ts";
+import { backupFromEtcd } from "../../../src/services/hosts/moving/live-backup.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
 
 const machine = new URL("./fixtures/dice.ts", import.meta.url);

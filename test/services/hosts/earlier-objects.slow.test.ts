@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { open } from "../../../src/index.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { decodeJson, encodeJson, type Guard, PREFIX_FORMAT } from "../../../src/services/hosts/layout.ts";
-import { at } from "../../../src/services/hosts/move.ts";
+import { at } from "../../../src/services/hosts/moving/move.ts";
 import type { EtcdOptions } from "../../../src/services/hosts/options.ts";
 
 const { signal } = new AbortController();

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { Engine } from "../../../src/cluster/client/engine.ts";
 import type { LaterWrites } from "../../../src/cluster/client/later-writes.ts";
 import { KvClient } from "../../../src/cluster/kv/client.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { ERRORS, EtcdError } from "../../../src/services/etcd/errors.ts";
-import { type Etcd, RetryingClient } from "../../../src/services/hosts/etcd.ts";
+import { type Etcd, RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { HostLease } from "../../../src/services/hosts/host-lease.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";

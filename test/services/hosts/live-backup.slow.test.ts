@@ -1,12 +1,12 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { sleep } from "../../../src/base/clock.ts";
 import { hashSeed, seededRandom } from "../../../src/base/random.ts";
-import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
+import { sleep } from "../../../src/base/time/clock.ts";
+import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { Layout } from "../../../src/services/hosts/layout.ts";
-import { copyPrefix } from "../../../src/services/hosts/live-backup.ts";
-import type { PrefixReader } from "../../../src/services/hosts/stored-log.ts";
+import type { PrefixReader } from "../../../src/services/hosts/log/stored-log.ts";
+import { copyPrefix } from "../../../src/services/hosts/moving/live-backup.ts";
 import { openBackup } from "../../../src/storage/backup/read-backup.ts";
 import { seeds } from "../../built/seed.ts";
 import { ModelEtcd } from "./model-etcd.ts";

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
+import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { Layout } from "../../../src/services/hosts/layout.ts";
-import { LogReader } from "../../../src/services/hosts/log-reader.ts";
-import type { KeyValue } from "../../../src/services/hosts/stored-log.ts";
+import { LogReader } from "../../../src/services/hosts/log/log-reader.ts";
+import type { KeyValue } from "../../../src/services/hosts/log/stored-log.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { LogTime } from "../../../src/services/hosts/log-time.ts";
+import { LogTime } from "../../../src/services/hosts/log/log-time.ts";
 
 const HOUR = 3_600_000;
 

@@ -9,9 +9,9 @@ import { expect, it, onTestFinished } from "vitest";
 import { CODES, EtcdError, refusal } from "../../../src/services/etcd/errors.ts";
 import { type Fields, METHODS, type MethodName } from "../../../src/services/etcd/proto/messages.ts";
 import { encode } from "../../../src/services/etcd/proto/protobuf.ts";
-import { REQUEST_TIMEOUT_MS } from "../../../src/services/hosts/etcd.ts";
-import { Members } from "../../../src/services/hosts/members.ts";
-import { at } from "../../../src/services/hosts/move.ts";
+import { REQUEST_TIMEOUT_MS } from "../../../src/services/hosts/connection/etcd.ts";
+import { Members } from "../../../src/services/hosts/connection/members.ts";
+import { at } from "../../../src/services/hosts/moving/move.ts";
 import { parseEtcdOptions } from "../../../src/services/hosts/options.ts";
 
 const TIMEOUT_MS = 60_000;

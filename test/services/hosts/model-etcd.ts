@@ -3,8 +3,8 @@ import { EtcdError, refusal } from "../../../src/services/etcd/errors.ts";
 import type { EtcdCommand, EtcdQuery } from "../../../src/services/etcd/machine.ts";
 import type { Fields, Message, MethodName, RequestOf, ResponseOf } from "../../../src/services/etcd/proto/messages.ts";
 import { encode } from "../../../src/services/etcd/proto/protobuf.ts";
-import { type Etcd, isRefusal, type Watcher } from "../../../src/services/hosts/etcd.ts";
-import { Failover, type MemberLinks } from "../../../src/services/hosts/failover.ts";
+import { type Etcd, isRefusal, type Watcher } from "../../../src/services/hosts/connection/etcd.ts";
+import { Failover, type MemberLinks } from "../../../src/services/hosts/connection/failover.ts";
 import { Peer } from "../etcd/peer.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

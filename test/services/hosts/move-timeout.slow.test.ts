@@ -4,12 +4,12 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
-import { sleep } from "../../../src/base/clock.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
+import { sleep } from "../../../src/base/time/clock.ts";
 import { EtcdError } from "../../../src/services/etcd/errors.ts";
-import type { Etcd } from "../../../src/services/hosts/etcd.ts";
+import type { Etcd } from "../../../src/services/hosts/connection/etcd.ts";
 import { moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";
-import { MoveRequests } from "../../../src/services/hosts/move-requests.ts";
+import { MoveRequests } from "../../../src/services/hosts/moving/move-requests.ts";
 import { raftError } from "../../actors/fixtures/cluster.ts";
 import { VirtualTime } from "./virtual-time.ts";
 

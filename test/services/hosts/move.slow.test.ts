@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { Engine } from "../../../src/cluster/client/engine.ts";
 import { type Etcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { type EtcdOptions, Host, moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";

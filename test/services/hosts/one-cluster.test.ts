@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { NODE_CLOCK } from "../../../src/base/clock.ts";
-import type { RaftError } from "../../../src/base/errors.ts";
-import { checkOneCluster } from "../../../src/services/hosts/one-cluster.ts";
+import type { RaftError } from "../../../src/base/errors/errors.ts";
+import { NODE_CLOCK } from "../../../src/base/time/clock.ts";
+import { checkOneCluster } from "../../../src/services/hosts/connection/one-cluster.ts";
 
 /** Compares members with these answers, by address. The grace period ends as soon as the ready ones have arrived. */
 function check(answers: Record<string, bigint | Promise<bigint>>, onLate: (error: RaftError) => void = () => {}) {

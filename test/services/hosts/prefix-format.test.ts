@@ -1,9 +1,9 @@
 import { buffer } from "node:stream/consumers";
 import { beforeEach, describe, expect, it } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
+import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { Layout, PREFIX_FORMAT } from "../../../src/services/hosts/layout.ts";
-import { copyPrefix } from "../../../src/services/hosts/live-backup.ts";
+import { copyPrefix } from "../../../src/services/hosts/moving/live-backup.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { PREFIX, SimHost } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { hashSeed, seededRandom } from "../../../src/base/random.ts";
-import { is } from "../../../src/services/hosts/etcd.ts";
+import { is } from "../../../src/services/hosts/connection/etcd.ts";
 import { seeds } from "../../built/seed.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { SimHost } from "./sim-host.ts";

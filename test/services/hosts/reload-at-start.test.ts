@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { parseHostOptions } from "../../../src/services/hosts/options.ts";
 import { ReplicaRunner } from "../../../src/services/hosts/replica-runner.ts";
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { afterEach, expect, it, vi } from "vitest";
-import { errorData } from "../../../src/base/error-data.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { errorData } from "../../../src/base/errors/error-data.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { Host } from "../../../src/services/hosts/host.ts";
 import type { HostOptions } from "../../../src/services/hosts/options.ts";
 import type { ReplicaEvent } from "../../../src/services/hosts/settings.ts";

@@ -2,8 +2,8 @@ import { expect, it, vi } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { EtcdError } from "../../../src/services/etcd/errors.ts";
 import type { Message } from "../../../src/services/etcd/proto/messages.ts";
-import { RetryingClient, type Watcher } from "../../../src/services/hosts/etcd.ts";
-import { Failover, type MemberLinks } from "../../../src/services/hosts/failover.ts";
+import { RetryingClient, type Watcher } from "../../../src/services/hosts/connection/etcd.ts";
+import { Failover, type MemberLinks } from "../../../src/services/hosts/connection/failover.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
 

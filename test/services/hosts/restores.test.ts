@@ -1,17 +1,17 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
-import { RetryingClient } from "../../../src/services/hosts/etcd.ts";
-import { HeadReads } from "../../../src/services/hosts/head-reads.ts";
+import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { encodeJson, type Guard, Layout, PREFIX_FORMAT } from "../../../src/services/hosts/layout.ts";
-import { LogReader, type LogReaderOptions } from "../../../src/services/hosts/log-reader.ts";
-import { sweep } from "../../../src/services/hosts/reclaim.ts";
+import { HeadReads } from "../../../src/services/hosts/log/head-reads.ts";
+import { LogReader, type LogReaderOptions } from "../../../src/services/hosts/log/log-reader.ts";
+import { type PrefixClient, readOutline } from "../../../src/services/hosts/log/stored-log.ts";
+import { sweep } from "../../../src/services/hosts/snapshots/reclaim.ts";
 import {
   CHUNK_BYTES,
   SnapshotWriter,
   type SnapshotWriterOptions,
-} from "../../../src/services/hosts/snapshot-writer.ts";
-import { type PrefixClient, readOutline } from "../../../src/services/hosts/stored-log.ts";
+} from "../../../src/services/hosts/snapshots/snapshot-writer.ts";
 import { ModelEtcd } from "./model-etcd.ts";
 import { VirtualTime } from "./virtual-time.ts";
 

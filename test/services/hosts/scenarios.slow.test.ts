@@ -3,7 +3,7 @@ import { seededRandom } from "../../../src/base/random.ts";
 import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
 import { OBJECT_VERSIONS } from "../../../src/machine/offers.ts";
 import { Layout } from "../../../src/services/hosts/layout.ts";
-import { SnapshotWriter } from "../../../src/services/hosts/snapshot-writer.ts";
+import { SnapshotWriter } from "../../../src/services/hosts/snapshots/snapshot-writer.ts";
 import { ModelEtcd, NONE } from "./model-etcd.ts";
 import { type Outcome, PREFIX, SimHost, type SimHostOptions } from "./sim-host.ts";
 import { VirtualTime } from "./virtual-time.ts";

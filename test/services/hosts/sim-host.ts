@@ -1,4 +1,4 @@
-import type { Clock } from "../../../src/base/clock.ts";
+import type { Clock } from "../../../src/base/time/clock.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
 import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
 import { packQueries } from "../../../src/cluster/replica/queries.ts";

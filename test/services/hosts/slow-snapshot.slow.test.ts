@@ -1,9 +1,9 @@
 import { it, type TestContext } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
+import { Members } from "../../../src/services/hosts/connection/members.ts";
 import { Host } from "../../../src/services/hosts/index.ts";
 import { Layout } from "../../../src/services/hosts/layout.ts";
-import { Members } from "../../../src/services/hosts/members.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
 
 const module = new URL("./fixtures/slow-snapshot.ts", import.meta.url);

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { sleep } from "../../../src/base/clock.ts";
-import { SnapshotSchedule } from "../../../src/services/hosts/snapshot-schedule.ts";
+import { sleep } from "../../../src/base/time/clock.ts";
+import { SnapshotSchedule } from "../../../src/services/hosts/snapshots/snapshot-schedule.ts";
 import { VirtualTime } from "./virtual-time.ts";
 
 it("writes a snapshot that became due during the previous attempt, although no further batch comes", async () => {

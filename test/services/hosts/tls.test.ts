@@ -6,7 +6,7 @@ import { networkInterfaces } from "node:os";
 import { PassThrough } from "node:stream";
 import { connect } from "node:tls";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { Members } from "../../../src/services/hosts/members.ts";
+import { Members } from "../../../src/services/hosts/connection/members.ts";
 import { parseEtcdOptions } from "../../../src/services/hosts/options.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 

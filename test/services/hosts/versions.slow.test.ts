@@ -2,10 +2,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { restore } from "../../../src/actors/backups.ts";
+import { restore } from "../../../src/actors/app/backups.ts";
 import { type Etcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";
-import { backupFromEtcd } from "../../../src/services/hosts/live-backup.ts";
+import { backupFromEtcd } from "../../../src/services/hosts/moving/live-backup.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
 import { type Balance, balanceOf, deploy, kill, pay, walletOf } from "../../machine/fixtures/releases.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import type { Session } from "../../../src/cluster/client/session.ts";
 import { readEvents } from "../../../src/services/object/events/read-events.ts";
 

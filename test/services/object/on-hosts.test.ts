@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { restore } from "../../../src/actors/backups.ts";
+import { restore } from "../../../src/actors/app/backups.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host } from "../../../src/services/hosts/index.ts";
 import { replicate } from "../../../src/services/object/replicate.ts";

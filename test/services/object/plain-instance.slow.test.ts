@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { seeds } from "../../built/seed.ts";
 import { MemoryCluster } from "./memory-cluster.ts";

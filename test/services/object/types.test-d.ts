@@ -1,6 +1,6 @@
 // Tests of types. Nothing here runs: tsc checks it in `npm run check`.
 import type Counter from "../../../examples/counter-machine.ts";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { type Replicated, replicate, type SupervisorOf } from "../../../src/index.ts";
 import type Stock from "./fixtures/stock.ts";
 

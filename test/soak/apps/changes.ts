@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { type Layout, optionsOf, PATIENT } from "./lagging-cluster.ts";
 
 // The changes of the members that test/soak/killed-changes.ts interrupts. Each begins with the voters p1, p2 and p3.

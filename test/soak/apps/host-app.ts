@@ -1,4 +1,4 @@
-import type { ErrorData } from "../../../src/base/error-data.ts";
+import type { ErrorData } from "../../../src/base/errors/error-data.ts";
 import type * as kv from "../../../src/kv.ts";
 import type * as hosts from "../../../src/services/hosts/host.ts";
 import type { EtcdOptions } from "../../../src/services/hosts/options.ts";

@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { ENTRIES } from "../apps/lagging-cluster.ts";
 import { sleep } from "../load.ts";
 

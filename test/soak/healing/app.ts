@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../src/base/errors.ts";
+import type { RaftError } from "../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type * as kv from "../../../src/kv.ts";
 import { inSession, type Perform, plainly } from "../chaos-clients.ts";

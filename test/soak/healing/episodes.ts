@@ -1,4 +1,4 @@
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { sleep, until } from "../load.ts";
 import type { Disks } from "./disks.ts";

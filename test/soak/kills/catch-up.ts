@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { PATIENT } from "../apps/lagging-cluster.ts";
 import { until } from "../load.ts";
 

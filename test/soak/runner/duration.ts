@@ -1,4 +1,4 @@
-import { goDuration } from "../../../src/cli/go-syntax.ts";
+import { goDuration } from "../../../src/cli/etcd/go-syntax.ts";
 
 /** A longer delay would overflow a timer. */
 const MAX_HOURS = 500;

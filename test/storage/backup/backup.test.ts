@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { forEachEntry } from "../../../src/raft/entry.ts";
 import { type OpenBackup, openBackup } from "../../../src/storage/backup/read-backup.ts";

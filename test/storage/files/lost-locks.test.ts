@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { readLibc } from "../../../src/base/platform.ts";
+import { readLibc } from "../../../src/base/system/platform.ts";
 import { durableKeyValueMap, Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";

@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 import { expect, it } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { isPermanent } from "../../../src/storage/files/permanent-errors.ts";
 
 const withCode = (code: string | number) => Object.assign(new Error("no"), { code });

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { constants } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { momentNow } from "../../../src/base/moment.ts";
+import { momentNow } from "../../../src/base/time/moment.ts";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
 import { BookmarkWriter, readBookmark } from "../../../src/storage/files/bookmark.ts";
 import { markDivergedSync } from "../../../src/storage/files/divergence.ts";

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { expect, it, vi } from "vitest";
-import { enclose } from "../../../src/base/own-messages.ts";
+import { enclose } from "../../../src/base/system/own-messages.ts";
 import { questionStore } from "../../../src/storage/inspection/question-store.ts";
 import { readStore } from "../../../src/storage/inspection/read-store.ts";
 import { EMPTY_REPORT } from "../../../src/storage/inspection/store-report.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { deferred } from "../../../src/base/deferred.ts";
-import { type Envelope, enclose } from "../../../src/base/own-messages.ts";
+import { type Envelope, enclose } from "../../../src/base/system/own-messages.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import { markDiverged } from "../../../src/storage/files/divergence.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";
 import type { ReadingEvent, ReadingRequest, ReadingTask } from "../../../src/storage/inspection/reading-task.ts";

@@ -2,7 +2,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { hashSeed, type Random, seededRandom } from "../../../src/base/random.ts";
 import { enqueue, open, schedule } from "../../../src/index.ts";
 import { EMPTY_SAVE, type HardState } from "../../../src/raft/effects.ts";

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { summarize } from "../../../src/tools/bench/harness/figures.ts";
 import { checkSuccess, sampleOf } from "../../../src/tools/bench/harness/load.ts";
 import { closedLoop, type LoopRun, openLoop } from "../../../src/tools/bench/harness/loops.ts";

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import type { Supervisor } from "../../../src/actors/supervisor.ts";
+import type { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { BenchDocument } from "../../../src/tools/bench/harness/document.ts";
 import { type Sample, summarize } from "../../../src/tools/bench/harness/figures.ts";
 import { watchIncidents } from "../../../src/tools/bench/harness/incidents.ts";

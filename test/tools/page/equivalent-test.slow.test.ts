@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
-import { deferred } from "../../../src/base/deferred.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
+import { deferred } from "../../../src/base/time/deferred.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage, type PageOptions } from "../../../src/tools/page/index.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { withLogs } from "../../../src/cli/demo/logs.ts";
 import { run } from "../../../src/cli/demo/run.ts";
 import type { Snapshot } from "../../../src/cli/demo/table.ts";

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { History } from "../../../src/tools/testing/history.ts";
 import { checkLinearizable } from "../../../src/tools/testing/linearizability/check.ts";
 import { registerModel } from "../../../src/tools/testing/linearizability/register.ts";

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { RecordedStep } from "../../../src/actors/recording/record.ts";
-import { Supervisor } from "../../../src/actors/supervisor.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
 import { type Cluster, spawnCluster } from "../../../src/tools/testing/cluster.ts";
 import { checkConformance } from "../../../src/tools/testing/conformance.ts";
 import { readRecords } from "../../../src/tools/testing/read-records.ts";

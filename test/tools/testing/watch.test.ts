@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { AsyncQueue } from "../../../src/base/async-queue.ts";
-import { RaftError } from "../../../src/base/errors.ts";
+import { RaftError } from "../../../src/base/errors/errors.ts";
+import { AsyncQueue } from "../../../src/cluster/monitoring/async-queue.ts";
 import type { ClusterEvent } from "../../../src/cluster/monitoring/cluster-event.ts";
 import { ClusterWatch } from "../../../src/tools/testing/watch.ts";
 

@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { errorData } from "../../../base/error-data.ts";
+import { errorData } from "../../../base/errors/error-data.ts";
 import { Control } from "../../threads/control.ts";
 import { spawnThread } from "../../threads/thread.ts";
 import type { ClusterDirectories } from "../cluster-directories.ts";

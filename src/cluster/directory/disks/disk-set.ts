@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { type ErrorData, errorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { msSince } from "../../../base/moment.ts";
-import { overlap } from "../../../base/nested-paths.ts";
-import { withTimeout } from "../../../base/with-timeout.ts";
+import { type ErrorData, errorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { overlap } from "../../../base/system/nested-paths.ts";
+import { msSince } from "../../../base/time/moment.ts";
+import { withTimeout } from "../../../base/time/with-timeout.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { isShortage } from "../../../storage/files/shortage.ts";
 import { Fence } from "../../../storage/lock/fence.ts";

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { MessageChannel } from "node:worker_threads";
-import { deferred } from "../../../base/deferred.ts";
-import { fromErrorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
-import type { Moment } from "../../../base/moment.ts";
+import { fromErrorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { deferred } from "../../../base/time/deferred.ts";
+import type { Moment } from "../../../base/time/moment.ts";
 import { isShortage } from "../../../storage/files/shortage.ts";
 import { noAnswer } from "../../../storage/inspection/hung-disk.ts";
 import { createFence, Fence } from "../../../storage/lock/fence.ts";

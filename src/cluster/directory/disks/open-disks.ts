@@ -1,6 +1,6 @@
-import { deferred } from "../../../base/deferred.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { withTimeout } from "../../../base/with-timeout.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { deferred } from "../../../base/time/deferred.ts";
+import { withTimeout } from "../../../base/time/with-timeout.ts";
 import { majority } from "../../../raft/quorum.ts";
 import {
   copyFor,

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { type OptionNames, strictOptions } from "../../../base/option-names.ts";
+import { type OptionNames, strictOptions } from "../../../base/options/option-names.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 import {
   type KeyValueCommand,

@@ -1,4 +1,4 @@
-import { strictOptions } from "../../../base/option-names.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
 import { isFirstEdition } from "../../../machine/edition.ts";
 import { noteBuiltIn } from "../../../machine/kinds.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";

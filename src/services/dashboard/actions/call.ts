@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import type { Context } from "../context.ts";
 import { classOf, intendedId, isRepetition, objectIn, READ } from "../data/app.ts";
 import { parseList } from "../data/value-types.ts";

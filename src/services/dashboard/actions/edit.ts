@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { html } from "hono/html";
-import { countReferences } from "../../../base/count-references.ts";
+import { countReferences } from "../../object/plain/count-references.ts";
 import type { Context } from "../context.ts";
 import { objectIn, READ } from "../data/app.ts";
 import { follow, hasEditableParts, isComposite, partsOf, sizeOf } from "../data/parts.ts";

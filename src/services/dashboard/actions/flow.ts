@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { html } from "hono/html";
-import { withTimeout } from "../../../base/with-timeout.ts";
+import { withTimeout } from "../../../base/time/with-timeout.ts";
 import type { Context } from "../context.ts";
 import { readOnly } from "../http/access.ts";
 import { codeOf, statusOf } from "../http/errors.ts";

@@ -1,4 +1,4 @@
-import { invalidOption } from "../../../base/invalid-option.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
 import type {
   AllObjects,
   ClassInfo,

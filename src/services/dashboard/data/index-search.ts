@@ -1,7 +1,7 @@
-import { unlessThrown } from "../../../base/thrown.ts";
-import { typedRange } from "../../../base/typed-range.ts";
-import { elementsOf } from "../../../base/value-at.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import type { ClassInfo, IndexInfo, IndexValue, RangeOptions } from "../../../index.ts";
+import { typedRange } from "../../object/plain/typed-range.ts";
+import { elementsOf } from "../../object/plain/value-at.ts";
 import { HttpError } from "../http/errors.ts";
 import { pick, type Query } from "../http/params.ts";
 import type { AnyObjects } from "./app.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { periodOf } from "../../../base/parse-time.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
+import { periodOf } from "../../../base/time/parse-time.ts";
 import { HttpError } from "../http/errors.ts";
 
 /** How values of one type are written in a form. Both functions may throw. */

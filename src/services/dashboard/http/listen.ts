@@ -1,8 +1,8 @@
 import { createServer } from "node:http";
-import { RaftError } from "../../../base/errors.ts";
-import { strictOptions } from "../../../base/option-names.ts";
-import { BOOLEAN, integerIn, optionType } from "../../../base/option-types.ts";
-import { admitted, closeServer, listenLocally, newToken } from "../../../base/secret-url.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { BOOLEAN, integerIn, optionType } from "../../../base/options/option-types.ts";
+import { admitted, closeServer, listenLocally, newToken } from "../../../base/system/secret-url.ts";
 import type { Respond } from "./incoming.ts";
 import { handle } from "./node.ts";
 

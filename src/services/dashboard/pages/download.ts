@@ -1,5 +1,5 @@
-import { inChunks } from "../../../base/chunks.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { inChunks } from "../../../base/bytes/chunks.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { performance } from "../../../timers.ts";
 import type { Context } from "../context.ts";
 import { classOf } from "../data/app.ts";

@@ -1,8 +1,8 @@
 import { html } from "hono/html";
 import { plural } from "../../../base/quantities.ts";
-import { valueAt } from "../../../base/value-at.ts";
 import type { ClassInfo } from "../../../index.ts";
 import { performance } from "../../../timers.ts";
+import { valueAt } from "../../object/plain/value-at.ts";
 import { type Context, urlOf } from "../context.ts";
 import type { Fields } from "../data/app.ts";
 import { scopeIn } from "../data/index-search.ts";

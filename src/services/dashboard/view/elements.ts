@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { html } from "hono/html";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { type Context, urlOf } from "../context.ts";
 import { CARRIED, encodeCarried, type Query, type Target } from "../http/params.ts";
 import { cut } from "./text.ts";

@@ -1,5 +1,5 @@
-import { extentOf, parseExactJson } from "../../../base/exact-json.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { extentOf, parseExactJson } from "../../../base/bytes/exact-json.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { EtcdError } from "../errors.ts";
 import type { Fields, MessageName } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";

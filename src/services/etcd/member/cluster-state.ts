@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { ClusterEvent } from "../../../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { Tokens } from "../auth/tokens.ts";

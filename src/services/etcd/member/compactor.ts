@@ -1,4 +1,4 @@
-import { backoff } from "../../../base/backoff.ts";
+import { backoff } from "../../../base/time/backoff.ts";
 import type { Consistency } from "../../../cluster/client/protocol.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import { delay, performance } from "../../../timers.ts";

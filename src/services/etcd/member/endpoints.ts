@@ -1,7 +1,7 @@
-import type { Peer } from "../../../actors/peer-handle.ts";
-import { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { withTimeout } from "../../../base/with-timeout.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import { Supervisor } from "../../../actors/app/supervisor.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { withTimeout } from "../../../base/time/with-timeout.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { type Address, urlOf } from "../addresses.ts";
 import type { Port } from "../transport/port.ts";

@@ -1,5 +1,5 @@
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { PeerStatus } from "../../../actors/shared/status-table.ts";
-import type { Supervisor } from "../../../actors/supervisor.ts";
 import type { ClusterEvent } from "../../../cluster/monitoring/cluster-event.ts";
 import { majority } from "../../../raft/quorum.ts";
 import { delay } from "../../../timers.ts";

@@ -1,4 +1,4 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
 import { performance } from "../../../timers.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { Supervisor } from "../../../actors/supervisor.ts";
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
+import { Supervisor } from "../../../actors/app/supervisor.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
 import { clearInterval, setInterval } from "../../../timers.ts";
 import { refusal } from "../errors.ts";
 

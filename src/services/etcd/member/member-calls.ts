@@ -1,6 +1,6 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
-import { errorTagOf } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
+import { errorTagOf } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { type ERRORS, refusal } from "../errors.ts";
 import type { Fields } from "../proto/messages.ts";

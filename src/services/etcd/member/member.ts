@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from "node:crypto";
-import type { Peer } from "../../../actors/peer-handle.ts";
-import type { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError } from "../../../base/errors.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { Consistency } from "../../../cluster/client/protocol.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import type { PeerId } from "../../../raft/message.ts";

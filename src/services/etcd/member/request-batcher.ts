@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import type { WaitOptions } from "../../../cluster/client/call-options.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import { queueMicrotask } from "../../../timers.ts";

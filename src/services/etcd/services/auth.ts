@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { authorize } from "../auth/authorize.ts";
 import { storedHashOf } from "../auth/bcrypt.ts";
 import type { Passwords } from "../auth/passwords.ts";

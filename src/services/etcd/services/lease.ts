@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { wallNow } from "../../../timers.ts";
 import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";

@@ -1,4 +1,4 @@
-import { equalBytes } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes/bytes.ts";
 import { EtcdError } from "../errors.ts";
 import { type Claims, releaseOf } from "../member/claims.ts";
 import type { Fields, Message } from "../proto/messages.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Stats } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
-import { equalBytes } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes/bytes.ts";
 import { snapshotOf } from "../../../cluster/replica/durable-state.ts";
 import { pack } from "../../../machine/codec.ts";
 import type { StateRecord } from "../../../machine/offers.ts";

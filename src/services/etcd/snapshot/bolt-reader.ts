@@ -1,5 +1,5 @@
 import { readSync } from "node:fs";
-import { compareBytes } from "../../../base/bytes.ts";
+import { compareBytes } from "../../../base/bytes/bytes.ts";
 import { corrupt } from "../../../storage/tables/codec.ts";
 import {
   BRANCH,

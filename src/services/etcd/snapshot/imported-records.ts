@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { corrupt } from "../../../storage/tables/codec.ts";
 import type { Message, MessageName } from "../proto/messages.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
-import { compareBytes } from "../../../base/bytes.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { compareBytes } from "../../../base/bytes/bytes.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { authorize } from "../auth/authorize.ts";
 import type { Tokens } from "../auth/tokens.ts";
 import { EtcdError, errorOf } from "../errors.ts";

@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
 import { type FileHandle, open, stat, writeFile } from "node:fs/promises";
 import { addAbortSignal, type Readable } from "node:stream";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { refuseEtcdDirectory } from "../../../cluster/directory/etcd-directory.ts";
 import { isBackup } from "../../../storage/backup/backup-format.ts";
 import { type BackupPart, type OpenBackup, openBackup } from "../../../storage/backup/read-backup.ts";

@@ -1,5 +1,5 @@
-import { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError, type Warn } from "../../../base/errors.ts";
+import { Supervisor } from "../../../actors/app/supervisor.ts";
+import { RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { fillDirectory } from "../../../cluster/backup/make-cluster.ts";
 import { findIdentity } from "../../../cluster/directory/identity-file.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";

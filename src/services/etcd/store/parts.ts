@@ -1,4 +1,4 @@
-import { crc32 } from "../../../base/crc32.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import { nextRecords } from "./versions.ts";

@@ -1,4 +1,4 @@
-import { compareBytes } from "../../../base/bytes.ts";
+import { compareBytes } from "../../../base/bytes/bytes.ts";
 import type { Message } from "../proto/messages.ts";
 import { encode } from "../proto/protobuf.ts";
 import type { Position, Version } from "./key-history.ts";

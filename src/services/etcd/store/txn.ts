@@ -1,4 +1,4 @@
-import { compareBytes } from "../../../base/bytes.ts";
+import { compareBytes } from "../../../base/bytes/bytes.ts";
 import { reportProgress } from "../../../machine/command-clock.ts";
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";

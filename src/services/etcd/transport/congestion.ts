@@ -1,4 +1,4 @@
-import { deferred } from "../../../base/deferred.ts";
+import { deferred } from "../../../base/time/deferred.ts";
 import type { Share, Waitable } from "./budget.ts";
 import { Waiter } from "./waiter.ts";
 

@@ -1,4 +1,4 @@
-import { crc32 } from "../../../base/crc32.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
 import type { Failure } from "../executor/feature-host.ts";
 import { bounded } from "../store/activity/figures.ts";
 import {

@@ -1,4 +1,4 @@
-import { printed } from "../../../base/thrown.ts";
+import { printed } from "../../../base/errors/thrown.ts";
 import { errorGroupOf } from "../common/error-group.ts";
 import { HOUR_MS } from "../store/activity/format.ts";
 

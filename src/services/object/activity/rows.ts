@@ -1,8 +1,8 @@
 import * as v from "valibot";
-import { invalidOption } from "../../../base/invalid-option.ts";
-import { strictOptions } from "../../../base/option-names.ts";
-import { oneOf, optionType } from "../../../base/option-types.ts";
-import { parseTime } from "../../../base/parse-time.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { oneOf, optionType } from "../../../base/options/option-types.ts";
+import { parseTime } from "../../../base/time/parse-time.ts";
 import { WAIT_NAMES, type WaitOptions } from "../../../cluster/client/call-options.ts";
 import { merged } from "../store/activity/figures.ts";
 import { type ActivityKind, type Figures, HOUR_MS, KEPT_MS, MINUTE_MS, stepAt } from "../store/activity/format.ts";

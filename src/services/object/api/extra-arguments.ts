@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { quote } from "../common/limits.ts";
 
 /** @throws RaftError `ERR_INVALID_OPTION` if a method that takes no arguments was given one. */

@@ -4,7 +4,7 @@ import { ask } from "../executor/store-reads.ts";
 import { type Outage, RECENT_MS } from "../health/outages.ts";
 import type { Served } from "../serving/serve.ts";
 import type { Query } from "../store/protocol.ts";
-import type { WorkCount, WorkFilter } from "../store/work-protocol.ts";
+import type { WorkCount, WorkFilter } from "../store/work/work-protocol.ts";
 import type { Limits } from "./work-scans.ts";
 
 /** How many steps of a scan may find no error. A health check must not grow with the work. */

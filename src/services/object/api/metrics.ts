@@ -4,7 +4,7 @@ import { queueIn, SINGLETON } from "../common/object-names.ts";
 import { fetchBacklog } from "../executor/store-reads.ts";
 import type { Served } from "../serving/serve.ts";
 import type { Backlog } from "../store/protocol.ts";
-import { MAX_COUNTED_TIMERS } from "../store/timers.ts";
+import { MAX_COUNTED_TIMERS } from "../store/work/timers.ts";
 import { Migration } from "./migration.ts";
 
 /** This process's counters, and the backlogs in the store. The backlogs are omitted if no replica answers. */

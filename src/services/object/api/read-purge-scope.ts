@@ -1,14 +1,14 @@
-import { strictOptions } from "../../../base/option-names.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
 import { WAIT_NAMES } from "../../../cluster/client/call-options.ts";
 import { gated } from "../executor/archive-gate.ts";
 import { ask } from "../executor/store-reads.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
 import type { PurgeScope } from "../serving/purge-scope.ts";
 import type { Served } from "../serving/serve.ts";
-import { mayBeProgress } from "../store/bulk-step.ts";
 import { EXPIRY_PREFIX, integerAt, RECEIPT_PREFIX, sortable } from "../store/keys.ts";
 import type { Receipt } from "../store/protocol.ts";
 import { pagesOf } from "../store/records.ts";
+import { mayBeProgress } from "../store/work/bulk-step.ts";
 import { NO_CLASSES } from "../values/classes.ts";
 import { serialize } from "../values/copy.ts";
 import type { Limits } from "./work-scans.ts";

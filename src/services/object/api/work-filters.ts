@@ -1,8 +1,8 @@
 import * as v from "valibot";
-import { invalidOption } from "../../../base/invalid-option.ts";
-import { strictOptions } from "../../../base/option-names.ts";
-import { integerIn, oneOf, optionType } from "../../../base/option-types.ts";
-import { parseTime } from "../../../base/parse-time.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { integerIn, oneOf, optionType } from "../../../base/options/option-types.ts";
+import { parseTime } from "../../../base/time/parse-time.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 import { errorGroupOf } from "../common/error-group.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
@@ -10,7 +10,7 @@ import { classIn, SINGLETON } from "../common/object-names.ts";
 import { spellingsOf } from "../common/spellings.ts";
 import { checkQueue } from "../methods/plan-task.ts";
 import type { TaskAction } from "../store/protocol.ts";
-import type { WaitingState, WorkFilter, WorkState } from "../store/work-protocol.ts";
+import type { WaitingState, WorkFilter, WorkState } from "../store/work/work-protocol.ts";
 
 /**
  * The conditions that filters of tasks and timers share. An item must meet all that are given. In a list or a count, one

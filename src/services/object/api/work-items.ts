@@ -1,11 +1,11 @@
-import { type ErrorDetails, messageOf, unlessThrown } from "../../../base/thrown.ts";
+import { type ErrorDetails, messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn, queueIn } from "../common/object-names.ts";
 import { STAND_INS } from "../data/stand-ins.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import type { KeyedTimer, Task } from "../store/protocol.ts";
-import { errorOf, originOf, stackOf, stateOf } from "../store/work-filter.ts";
-import type { WorkOrigin, WorkState } from "../store/work-protocol.ts";
+import { errorOf, originOf, stackOf, stateOf } from "../store/work/work-filter.ts";
+import type { WorkOrigin, WorkState } from "../store/work/work-protocol.ts";
 import type { MissedRuns } from "../timers/missed-runs.ts";
 import { type TimerInfo, timerInfoOf } from "../timers/timer-info.ts";
 import type { Classes } from "../values/classes.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { CLASS_NAME, MAX_NAME_BYTES, quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";

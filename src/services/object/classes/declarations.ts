@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { ObjectClass } from "./class-definition.ts";
 import { readHistorySetting, staticHistoryOf } from "./history-setting.ts";

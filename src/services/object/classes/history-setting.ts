@@ -1,5 +1,5 @@
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
 import { quote } from "../common/limits.ts";
 
 /** What `static history` declares. Entries with a `keepMs` of null never expire. */

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { Classes, type Contents } from "../values/classes.ts";
 import { CheckedCodec, type ClassCodec } from "../values/codec.ts";

@@ -1,5 +1,5 @@
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
 import { inheritsCompatibility, type ObjectClass } from "./class-definition.ts";
 import { readFields } from "./declared-fields.ts";
 import { ignoredHistory, readHistorySetting } from "./history-setting.ts";

@@ -1,8 +1,8 @@
 import { inspect } from "node:util";
-import { exceedsBytes } from "../../../base/bytes.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { invalidOption } from "../../../base/invalid-option.ts";
-import { integerIn } from "../../../base/option-types.ts";
+import { exceedsBytes } from "../../../base/bytes/bytes.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
+import { integerIn } from "../../../base/options/option-types.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 
 // The stated limits of objects. Together, a class name, an id and a timer's key fit into a key of the store.

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 
 /** The error of an operation that `readOnly: true` forbids. @param problem what it would change. */
 export function readOnlyError(problem: string): RaftError {

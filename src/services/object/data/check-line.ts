@@ -1,4 +1,4 @@
-import { areDetails } from "../../../base/thrown.ts";
+import { areDetails } from "../../../base/errors/thrown.ts";
 import { readIndex } from "../classes/index-definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../common/limits.ts";
 import { checkQueue } from "../methods/plan-task.ts";

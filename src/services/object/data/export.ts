@@ -2,6 +2,7 @@ import type { StateRecord } from "../../../machine/offers.ts";
 import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
 import { FIRST_OBJECT } from "../format/data-kind.ts";
+import { type Gap, positionOf } from "../store/events/positions.ts";
 import type { HistoryStatus } from "../store/history/format.ts";
 import {
   callbackKey,
@@ -12,12 +13,11 @@ import {
   ROW_PREFIX,
   TIMER_PREFIX,
 } from "../store/keys.ts";
-import { type Gap, positionOf } from "../store/positions.ts";
 import type { Callback, Consumer, EventPage, Head, Receipt, StoredIndex, Task } from "../store/protocol.ts";
 import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protocol.ts";
-import type { Handout, StoredRate } from "../store/rates.ts";
 import { rowsByObject, splitKey } from "../store/records.ts";
-import type { StoredTimer } from "../store/timers.ts";
+import type { Handout, StoredRate } from "../store/work/rates.ts";
+import type { StoredTimer } from "../store/work/timers.ts";
 import type { Json } from "../values/format.ts";
 import { historyLines, withLatestEntries } from "./history-lines.ts";
 import {

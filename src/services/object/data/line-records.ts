@@ -3,11 +3,10 @@ import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
 import { nameOf, queueObject, SINGLETON } from "../common/object-names.ts";
 import { forEachLine } from "../state/lines.ts";
-import { mayBeProgress, progressIn } from "../store/bulk-step.ts";
-import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
-import { newIndex } from "../store/indexes.ts";
+import type { KeptEvents, StoredEvent } from "../store/events/event-log.ts";
+import { type Gap, numberOf, positionOf } from "../store/events/positions.ts";
+import { newIndex } from "../store/indexes/indexes.ts";
 import * as keys from "../store/keys.ts";
-import { type Gap, numberOf, positionOf } from "../store/positions.ts";
 import {
   type Callback,
   type Consumer,
@@ -17,11 +16,12 @@ import {
   type Task,
   VERIFIED,
 } from "../store/protocol.ts";
-import type { QueueSizes } from "../store/queue-sizes.ts";
-import type { StoredRate } from "../store/rates.ts";
 import { expiryKey } from "../store/receipts.ts";
 import type { Timeline } from "../store/restore-gaps.ts";
-import { emptySlot, indexKey, type StoredTimer } from "../store/timers.ts";
+import { mayBeProgress, progressIn } from "../store/work/bulk-step.ts";
+import type { QueueSizes } from "../store/work/queue-sizes.ts";
+import type { StoredRate } from "../store/work/rates.ts";
+import { emptySlot, indexKey, type StoredTimer } from "../store/work/timers.ts";
 import type { Json } from "../values/format.ts";
 import { HistoryRecords } from "./history-records.ts";
 import type {

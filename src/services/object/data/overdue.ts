@@ -2,7 +2,7 @@ import { classIn, QUEUE_MARK, queueIn } from "../common/object-names.ts";
 import { TIMER_PREFIX } from "../store/keys.ts";
 import type { Task } from "../store/protocol.ts";
 import { splitKey } from "../store/records.ts";
-import { firstDue, type StoredTimer } from "../store/timers.ts";
+import { firstDue, type StoredTimer } from "../store/work/timers.ts";
 import { addressOf } from "./object-line.ts";
 import type { StoredObjects } from "./stored-objects.ts";
 

@@ -1,6 +1,6 @@
 import { mkdirSync } from "node:fs";
-import { errorTagOf } from "../../../base/error-data.ts";
-import { InvariantError, invariant } from "../../../base/errors.ts";
+import { errorTagOf } from "../../../base/errors/error-data.ts";
+import { InvariantError, invariant } from "../../../base/errors/errors.ts";
 import { DurableState } from "../../../cluster/replica/durable-state.ts";
 import { Replica } from "../../../cluster/replica/replica.ts";
 import { pack } from "../../../machine/codec.ts";

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeTree } from "../../../base/busy-files.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { removeTree } from "../../../base/system/busy-files.ts";
 import { ClusterStores, MAX_ATTEMPTS } from "../../../cluster/backup/cluster-stores.ts";
 import { findWith, lockAgainstOtherMachine } from "../../../cluster/backup/make-backup.ts";
 import {

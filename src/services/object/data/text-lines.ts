@@ -1,5 +1,5 @@
 import { constants, isUtf8 } from "node:buffer";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 
 /** A line that is not blank, and its 1-based number. */
 export type TextLine = readonly [number: number, text: string];

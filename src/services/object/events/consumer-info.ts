@@ -1,7 +1,7 @@
 import type { QueryOptions } from "../../../cluster/client/call-options.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
-import { positionOf } from "../store/positions.ts";
+import { positionOf } from "../store/events/positions.ts";
 import type { Consumer, EventPage } from "../store/protocol.ts";
 
 /** The stored progress of a consumer. A running consumer stores it every quarter of its `leaseMs`. */

@@ -1,8 +1,8 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { backoff } from "../../../base/backoff.ts";
-import { NODE_CLOCK, sleep } from "../../../base/clock.ts";
-import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
-import { headlineOf, messageOf } from "../../../base/thrown.ts";
+import { RaftError, type RaftErrorCode } from "../../../base/errors/errors.ts";
+import { headlineOf, messageOf } from "../../../base/errors/thrown.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import { backoff } from "../../../base/time/backoff.ts";
+import { NODE_CLOCK, sleep } from "../../../base/time/clock.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import { clearInterval, clearTimeout, delay, performance, setInterval, setTimeout } from "../../../timers.ts";
 import { currentContext } from "../common/async-context.ts";
@@ -70,7 +70,7 @@ export async function sendConsume(session: Pick<Session, "propose">, action: Con
 
 /**
  * Delivers events to a handler, at least once and in order, while it holds the consumer's lease; see
- * store/consumers.ts. The lease is renewed only while there are events, so an idle consumer writes nothing.
+ * store/events/consumers.ts. The lease is renewed only while there are events, so an idle consumer writes nothing.
  *
  * A handler that blocks for longer than the lease would do so in each process that takes over. So a success counts even
  * after the lease is lost: the process takes the lease back to store it.

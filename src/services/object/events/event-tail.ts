@@ -1,7 +1,7 @@
 import Denque from "denque";
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { MAX_EVENTS, MAX_LENGTH } from "../store/event-log.ts";
-import type { Gap } from "../store/positions.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import { MAX_EVENTS, MAX_LENGTH } from "../store/events/event-log.ts";
+import type { Gap } from "../store/events/positions.ts";
 import type { EventPage } from "../store/protocol.ts";
 import { type EventIdentity, identityAt } from "./identity.ts";
 import { compacted, type EventSource, readPages } from "./read-events.ts";

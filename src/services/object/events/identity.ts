@@ -1,5 +1,5 @@
 import { hashOf } from "../common/ids.ts";
-import { positionOf } from "../store/positions.ts";
+import { positionOf } from "../store/events/positions.ts";
 import type { EventPage } from "../store/protocol.ts";
 
 /** The identifiers of an event that users see. */

@@ -3,7 +3,7 @@ import { delay } from "../../../timers.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { callBuiltin, type Target } from "../executor/stubs.ts";
-import { positionOf } from "../store/positions.ts";
+import { positionOf } from "../store/events/positions.ts";
 import { EventTail } from "./event-tail.ts";
 import {
   eventAt,

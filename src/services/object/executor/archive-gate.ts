@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { ArchiveRequest } from "../../../cluster/client/archived.ts";
 import { DEFAULT_OPTIONS } from "../../../cluster/client/call.ts";
 import { restated, verdict } from "../../../cluster/client/call-errors.ts";

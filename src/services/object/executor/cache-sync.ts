@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import { unlessTransient } from "../../../cluster/client/call-errors.ts";
 import type { Consistency } from "../../../cluster/client/protocol.ts";
 import type { Batch, Runner, Work } from "../runner/runner.ts";

@@ -1,5 +1,5 @@
-import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
-import { describeThrown, type ErrorDescription, withDetails } from "../../../base/thrown.ts";
+import { RaftError, type RaftErrorCode } from "../../../base/errors/errors.ts";
+import { describeThrown, type ErrorDescription, withDetails } from "../../../base/errors/thrown.ts";
 import type { Failure, FeatureHost } from "./feature-host.ts";
 
 /** flotilla's refusals of the code or the data. A taken key is the app's own refusal, and health checks the cluster by itself. */

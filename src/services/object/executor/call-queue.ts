@@ -1,7 +1,7 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { type Clock, sleep } from "../../../base/clock.ts";
-import { invariant, RaftError } from "../../../base/errors.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { invariant, RaftError } from "../../../base/errors/errors.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import { type Clock, sleep } from "../../../base/time/clock.ts";
 import { DEFAULT_OPTIONS } from "../../../cluster/client/call.ts";
 import { aborted, callError, late, restated, verdict } from "../../../cluster/client/call-errors.ts";
 import type { QueryOptions, WaitOptions } from "../../../cluster/client/call-options.ts";

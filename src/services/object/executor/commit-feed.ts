@@ -1,7 +1,7 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import type { Clock } from "../../../base/clock.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import { BULK_STEP, CHANGE_TASK, type Effect, ENTRY, EVENT, PAUSE, TASK } from "../store/protocol.ts";
-import { objectsIn } from "../store/work-protocol.ts";
+import { objectsIn } from "../store/work/work-protocol.ts";
 
 /** The topic of those who wait for events. That of a worker is its queue's pseudo-object. */
 export const NEW_EVENTS = "events";

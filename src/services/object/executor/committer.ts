@@ -1,5 +1,5 @@
-import type { Clock } from "../../../base/clock.ts";
-import { invariant, type RaftError } from "../../../base/errors.ts";
+import { invariant, type RaftError } from "../../../base/errors/errors.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import type { Answer } from "../store/protocol.ts";
 import type { DirectLeases } from "./direct-leases.ts";
 import type { StoreClient, Timeouts, Writes } from "./store-client.ts";

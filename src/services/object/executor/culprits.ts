@@ -1,5 +1,5 @@
-import { RaftError } from "../../../base/errors.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { type RunnerLost, timerName, type Work } from "../runner/runner.ts";
 import type { CallQueue, QueuedCall } from "./call-queue.ts";
 import type { Suspects } from "./suspects.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import type { Description } from "../classes/description.ts";
 import type { ActivityKind } from "../store/activity/format.ts";

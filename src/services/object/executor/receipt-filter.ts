@@ -1,4 +1,4 @@
-import { crc32 } from "../../../base/crc32.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
 import { BULK_STEP, type Effect, PUT_RECEIPT, RECEIPT } from "../store/protocol.ts";
 
 /** The filter has 2^24 bits, or 2 MiB. */

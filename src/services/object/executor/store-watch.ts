@@ -1,6 +1,6 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { type Clock, NODE_CLOCK, sleep } from "../../../base/clock.ts";
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../../base/time/clock.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import { emptyContext } from "../common/async-context.ts";
 import type { Head, Query } from "../store/protocol.ts";

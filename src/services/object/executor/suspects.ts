@@ -1,6 +1,6 @@
 import type { Strategy, Work } from "../runner/runner.ts";
 import type { KeyedTimer } from "../store/protocol.ts";
-import { PAGE_TIMERS } from "../store/timers.ts";
+import { PAGE_TIMERS } from "../store/work/timers.ts";
 import { BATCH_CALLS } from "./call-queue.ts";
 
 /** What the next batch may hold, and how it runs. */

@@ -1,8 +1,8 @@
-import { type Clock, sleep } from "../../../base/clock.ts";
+import { type Clock, sleep } from "../../../base/time/clock.ts";
 import { classIn } from "../common/object-names.ts";
 import { timerName } from "../runner/runner.ts";
 import { BULK_STEP, type Effect, type Head, type KeyedTimer, RENEW, RETRY, TIMER } from "../store/protocol.ts";
-import { objectsIn } from "../store/work-protocol.ts";
+import { objectsIn } from "../store/work/work-protocol.ts";
 import { ask } from "./store-reads.ts";
 import { CHECK_OPTIONS, NEW_ENTRIES, type WatchedSession, watchOf } from "./store-watch.ts";
 

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { quote } from "../common/limits.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { Query } from "../store/protocol.ts";

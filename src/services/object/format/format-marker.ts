@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { RaftError } from "../../../base/errors.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { replaceSynced } from "../../../storage/files/durable-files.ts";
 import { isFull } from "../../../storage/files/free-space.ts";

@@ -1,5 +1,5 @@
-import { RaftError } from "../../../base/errors.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { decodeWithin } from "../../../machine/codec.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../../machine/sessions.ts";

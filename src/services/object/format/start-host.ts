@@ -1,4 +1,4 @@
-import { errorTagOf } from "../../../base/error-data.ts";
+import { errorTagOf } from "../../../base/errors/error-data.ts";
 import { Host } from "../../hosts/host.ts";
 import type { HostOptions } from "../../hosts/options.ts";
 import { type Command, HEAD, type Head, IMPORTED, RELEASE } from "../store/protocol.ts";

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { equalBytes } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes/bytes.ts";
 import type { Identity } from "../../../cluster/directory/identity.ts";
 import { decodeWithin, pack } from "../../../machine/codec.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";

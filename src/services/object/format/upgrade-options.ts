@@ -1,7 +1,7 @@
 import * as v from "valibot";
-import { optionsObject } from "../../../base/option-names.ts";
-import { BOOLEAN, integerIn } from "../../../base/option-types.ts";
-import { parseStrictly } from "../../../base/parse-strictly.ts";
+import { optionsObject } from "../../../base/options/option-names.ts";
+import { BOOLEAN, integerIn } from "../../../base/options/option-types.ts";
+import { parseStrictly } from "../../../base/options/parse-strictly.ts";
 import { cloneable, machineModule } from "../../../cluster/options/schema.ts";
 import type { ClassSource } from "../classes/types.ts";
 

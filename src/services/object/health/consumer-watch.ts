@@ -1,7 +1,7 @@
 import { counted, formatDuration } from "../../../base/quantities.ts";
 import { type Health, type HealthProblem, warning } from "../../../cluster/monitoring/health-report.ts";
 import type { ConsumerInfo } from "../events/consumer-info.ts";
-import { MAX_EVENTS } from "../store/event-log.ts";
+import { MAX_EVENTS } from "../store/events/event-log.ts";
 
 /** A handler that has failed this often on one event is reported before the event is overdue. */
 const MANY_FAILURES = 3;

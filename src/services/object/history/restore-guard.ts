@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { WatchedSession } from "../executor/store-watch.ts";
 import { continuedAfter, type HistoryPage, type HistoryQuery, type StoredEntry } from "../store/history/format.ts";
 

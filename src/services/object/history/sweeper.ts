@@ -1,4 +1,4 @@
-import { type Clock, sleep } from "../../../base/clock.ts";
+import { type Clock, sleep } from "../../../base/time/clock.ts";
 import type { QueryOptions } from "../../../cluster/client/call-options.ts";
 import { sweepPauseMs } from "../events/retention.ts";
 import { type CommitFeed, ERASURES, NEW_HISTORY } from "../executor/commit-feed.ts";

@@ -1,6 +1,6 @@
 import { nameOf } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
-import { STEP_LENGTH } from "../store/index-reads.ts";
+import { STEP_LENGTH } from "../store/indexes/index-reads.ts";
 import type { FindQuery, FoundPage, IndexRefusal } from "../store/protocol.ts";
 import type { AskIndex } from "./queries.ts";
 

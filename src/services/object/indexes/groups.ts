@@ -1,11 +1,11 @@
-import { RaftError } from "../../../base/errors.ts";
-import { invalidOption } from "../../../base/invalid-option.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { valueInKey } from "../classes/index-key.ts";
 import type { Group, IndexValue } from "../classes/index-types.ts";
 import { MAX_INDEX_FIELDS, quote } from "../common/limits.ts";
 import { checkPath, planRange, unlessRefused } from "../methods/plan-query.ts";
-import { mergeSum } from "../store/exact-sum.ts";
-import type { GroupRefusal, GroupTotals } from "../store/group-protocol.ts";
+import { mergeSum } from "../store/indexes/exact-sum.ts";
+import type { GroupRefusal, GroupTotals } from "../store/indexes/group-protocol.ts";
 import type { CountStep, GroupQuery, GroupStep } from "../store/protocol.ts";
 import { type AskIndex, roundedSum } from "./queries.ts";
 import type { GroupOptions } from "./types.ts";

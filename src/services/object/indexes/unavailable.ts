@@ -1,9 +1,9 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { QueryOptions } from "../../../cluster/client/call-options.ts";
 import { isSameIndex } from "../classes/index-definition.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
-import { findIndex } from "../store/indexes.ts";
+import { findIndex } from "../store/indexes/indexes.ts";
 import { HEAD, type Head } from "../store/protocol.ts";
 import { probe } from "./queries.ts";
 import { askIndex } from "./upkeep.ts";

@@ -12,7 +12,7 @@ import {
   type Shape,
   tableText,
 } from "../state/rows.ts";
-import type { KeptEvents, StoredEvent } from "../store/event-log.ts";
+import type { KeptEvents, StoredEvent } from "../store/events/event-log.ts";
 import { EVENTS, eventKey, FORMAT, rowPrefix, VERSION } from "../store/keys.ts";
 import { IMPORTED } from "../store/protocol.ts";
 import { NO_CLASSES } from "../values/classes.ts";

@@ -1,6 +1,6 @@
-import type { Peer } from "../../../actors/peer-handle.ts";
-import type { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError } from "../../../base/errors.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { ClusterEvent } from "../../../cluster/monitoring/cluster-event.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";

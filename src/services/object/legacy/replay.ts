@@ -1,5 +1,5 @@
-import { errorTagOf } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { errorTagOf } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { MachineOptions } from "../../../cluster/options/supervisor-options.ts";
 import { ownModule } from "../../../home.ts";
 import { withSource } from "../../../machine/typescript.ts";

@@ -1,6 +1,6 @@
-import { Supervisor } from "../../../actors/supervisor.ts";
-import { removeTree } from "../../../base/busy-files.ts";
-import { errorTagOf } from "../../../base/error-data.ts";
+import { Supervisor } from "../../../actors/app/supervisor.ts";
+import { errorTagOf } from "../../../base/errors/error-data.ts";
+import { removeTree } from "../../../base/system/busy-files.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";

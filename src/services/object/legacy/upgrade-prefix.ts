@@ -1,11 +1,11 @@
-import { errorTagOf } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { errorTagOf } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { logText } from "../../../cluster/monitoring/logger.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { delay, performance } from "../../../timers.ts";
 import { Host } from "../../hosts/host.ts";
 import { type Code, decodeJson, type Guard, type Manifest } from "../../hosts/layout.ts";
-import { at } from "../../hosts/move.ts";
+import { at } from "../../hosts/moving/move.ts";
 import type { EtcdOptions, HostOptions } from "../../hosts/options.ts";
 import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
 import type { Upgrading } from "../format/upgrade-options.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { ObjectClass } from "../classes/class-definition.ts";
 import { stepsOf, wantsValue } from "../classes/index-key.ts";
 import { mistakeOfFilter, mistakeOfPath, mistakeOfSelect } from "../classes/mistakes.ts";

@@ -1,5 +1,5 @@
-import { RaftError } from "../../../base/errors.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
 import { type Catalog, readCatalog } from "../classes/catalog.ts";
 import type { Description } from "../classes/description.ts";

@@ -1,7 +1,7 @@
 import { append } from "../../../base/group.ts";
 import { DELETE, type Effect, type KeyedTimer, RENEW, TIMER, type Timer } from "../store/protocol.ts";
-import { renewed } from "../store/renewal.ts";
-import { isFullPage } from "../store/timers.ts";
+import { renewed } from "../store/work/renewal.ts";
+import { isFullPage } from "../store/work/timers.ts";
 import { timerName } from "./runner.ts";
 
 /** A timer that is due. */

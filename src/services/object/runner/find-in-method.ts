@@ -1,4 +1,4 @@
-import { invariant, RaftError } from "../../../base/errors.ts";
+import { invariant, RaftError } from "../../../base/errors/errors.ts";
 import { entryOf, type FieldReader, placementsOf, testFilter } from "../classes/index-key.ts";
 import type { IndexPage } from "../classes/index-types.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
@@ -7,7 +7,7 @@ import { fieldsOf, type PagePlan, refusalError, restOf } from "../methods/plan-q
 import { copyExactly } from "../state/exact-copy.ts";
 import type { Fields } from "../state/properties.ts";
 import type { State } from "../state/state.ts";
-import { STEP_ENTRIES, STEP_LENGTH } from "../store/index-reads.ts";
+import { STEP_ENTRIES, STEP_LENGTH } from "../store/indexes/index-reads.ts";
 import type { FindQuery, FoundPage, IndexRefusal, StoredIndex } from "../store/protocol.ts";
 import { storedFormOf } from "../store/stored-form.ts";
 import type { Classes } from "../values/classes.ts";

@@ -1,4 +1,4 @@
-import { NODE_CLOCK } from "../../../base/clock.ts";
+import { NODE_CLOCK } from "../../../base/time/clock.ts";
 import { logWarning } from "../../../cluster/monitoring/logger.ts";
 import type { ParsedOptions } from "../../../cluster/options/supervisor-options.ts";
 import { withSource } from "../../../machine/typescript.ts";

@@ -1,6 +1,6 @@
 import { MessageChannel } from "node:worker_threads";
-import { appFlags } from "../../../base/app-flags.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { appFlags } from "../../../base/system/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../../../cluster/threads/machine-calls.ts";
 import { Preloads } from "../../../cluster/threads/preloads.ts";
 import { isOutOfMemory, SupervisedThread, type ThreadExit } from "../../../cluster/threads/supervised-thread.ts";

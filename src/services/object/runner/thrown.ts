@@ -1,7 +1,7 @@
 import { types } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { isError, messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { isError, messageOf, unlessThrown } from "../../../base/thrown.ts";
 import { prototypesFrom } from "../classes/syntax.ts";
 import { delayOf, isPermanent, PermanentError, RetryLater } from "../schedules/retry.ts";
 

@@ -1,4 +1,4 @@
-import type { RaftErrorCode } from "../../../base/errors.ts";
+import type { RaftErrorCode } from "../../../base/errors/errors.ts";
 import type { Warning } from "./runner.ts";
 
 /** A runner's warnings for the logger, deduplicated by subject. */

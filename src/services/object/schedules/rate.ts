@@ -1,5 +1,5 @@
-import { strictOptions } from "../../../base/option-names.ts";
-import { integerIn, required } from "../../../base/option-types.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { integerIn, required } from "../../../base/options/option-types.ts";
 
 /** A limit on the attempts of a queue's tasks. */
 export interface Rate {

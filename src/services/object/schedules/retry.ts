@@ -1,10 +1,10 @@
-import { backoff } from "../../../base/backoff.ts";
-import { crc32 } from "../../../base/crc32.ts";
-import { invalidOption } from "../../../base/invalid-option.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { strictOptions } from "../../../base/option-names.ts";
-import { integerIn } from "../../../base/option-types.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { integerIn } from "../../../base/options/option-types.ts";
+import { backoff } from "../../../base/time/backoff.ts";
 
 /**
  * The retry policy for a timer or task that throws. Each delay is twice the one before, and is shortened by up to a

@@ -1,8 +1,8 @@
-import type { Clock } from "../../../base/clock.ts";
-import { RaftError, type RaftErrorCode } from "../../../base/errors.ts";
-import { processWarning } from "../../../base/process-warning.ts";
+import { RaftError, type RaftErrorCode } from "../../../base/errors/errors.ts";
+import { processWarning } from "../../../base/errors/process-warning.ts";
+import { printed, STORED_LENGTH, storedStack, withDetails } from "../../../base/errors/thrown.ts";
 import { counted } from "../../../base/quantities.ts";
-import { printed, STORED_LENGTH, storedStack, withDetails } from "../../../base/thrown.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import { type Logger, logText, logWarning } from "../../../cluster/monitoring/logger.ts";
 import { clearTimeout, setTimeout } from "../../../timers.ts";
 import { errorGroupOf } from "../common/error-group.ts";

@@ -1,5 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
 import { aborted, callError, late } from "../../../cluster/client/call-errors.ts";
 import type { WaitOptions } from "../../../cluster/client/call-options.ts";
 import { clearTimeout, performance, setTimeout } from "../../../timers.ts";

@@ -1,6 +1,6 @@
-import { ownsDirectory, SharedCluster, Supervisor } from "../../../actors/supervisor.ts";
-import { fitted } from "../../../base/memory-limit.ts";
-import { realPathOf } from "../../../base/real-path.ts";
+import { ownsDirectory, SharedCluster, Supervisor } from "../../../actors/app/supervisor.ts";
+import { fitted } from "../../../base/system/memory-limit.ts";
+import { realPathOf } from "../../../base/system/real-path.ts";
 import { notingTakeover, type OnTakeover } from "../../../cluster/archive/takeover-note.ts";
 import { parseOptions, type SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";

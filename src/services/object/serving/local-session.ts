@@ -1,6 +1,6 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { deferred } from "../../../base/deferred.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import { deferred } from "../../../base/time/deferred.ts";
 import type { Proposed, QueryOptions } from "../../../cluster/client/call-options.ts";
 import { machineThrew } from "../../../cluster/client/machine-threw.ts";
 import { parseOptions } from "../../../cluster/options/supervisor-options.ts";

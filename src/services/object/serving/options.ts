@@ -1,8 +1,8 @@
 import * as v from "valibot";
-import { fitted } from "../../../base/memory-limit.ts";
-import { optionsObject } from "../../../base/option-names.ts";
-import { BOOLEAN, integerIn, numberIn } from "../../../base/option-types.ts";
-import { parseStrictly } from "../../../base/parse-strictly.ts";
+import { optionsObject } from "../../../base/options/option-names.ts";
+import { BOOLEAN, integerIn, numberIn } from "../../../base/options/option-types.ts";
+import { parseStrictly } from "../../../base/options/parse-strictly.ts";
+import { fitted } from "../../../base/system/memory-limit.ts";
 
 /** The options that `open` and `replicate` add to those of their cluster. */
 export interface CommonObjectOptions {

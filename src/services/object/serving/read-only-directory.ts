@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { surveyAll } from "../../../actors/attach/survey.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { lockAgainstOtherMachine } from "../../../cluster/backup/make-backup.ts";
 import { readIdentity } from "../../../cluster/directory/identity-file.ts";
 import {

@@ -1,8 +1,8 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { Host } from "../../hosts/host.ts";
 import { decodeJson, type Guard, type Manifest, PREFIX_FORMAT } from "../../hosts/layout.ts";
-import { at } from "../../hosts/move.ts";
+import { at } from "../../hosts/moving/move.ts";
 import type { HostOptions } from "../../hosts/options.ts";
 import { needsUpgrade } from "../format/start-host.ts";
 import { nothingToRead, SEE_MANUAL, wouldUpgrade } from "../store/format-errors.ts";

@@ -1,4 +1,4 @@
-import { NODE_CLOCK } from "../../../base/clock.ts";
+import { NODE_CLOCK } from "../../../base/time/clock.ts";
 import type { ParsedOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
 import { type Code, loadClasses } from "../runner/load-classes.ts";

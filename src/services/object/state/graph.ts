@@ -1,4 +1,4 @@
-import { invariant } from "../../../base/errors.ts";
+import { invariant } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { Misuse } from "../values/refusal.ts";
 import { blockBytesOf, type EncodingInBlocks } from "./blocks.ts";

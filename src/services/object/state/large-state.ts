@@ -1,4 +1,4 @@
-import { invariant } from "../../../base/errors.ts";
+import { invariant } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { withProperty } from "../values/encoder.ts";
 import { Misuse, Refusal } from "../values/refusal.ts";

@@ -1,4 +1,4 @@
-import { InvariantError, RaftError } from "../../../base/errors.ts";
+import { InvariantError, RaftError } from "../../../base/errors/errors.ts";
 import type { Classes } from "../values/classes.ts";
 import type { Lines } from "./lines.ts";
 import type { Declaration, RowSource } from "./rows.ts";

@@ -1,5 +1,5 @@
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
-import { dropEvents, oldestDroppable } from "./event-log.ts";
+import { dropEvents, oldestDroppable } from "./events/event-log.ts";
 import { TIMED_SINCE } from "./keys.ts";
 import type { Expire } from "./protocol.ts";
 import { firstExpiry, purgeReceipts } from "./receipts.ts";

@@ -1,4 +1,4 @@
-import { fitted } from "../../../base/memory-limit.ts";
+import { fitted } from "../../../base/system/memory-limit.ts";
 import type { Version } from "./protocol.ts";
 
 /** How many characters of changes are retained, and the overhead charged for each commit and each change. */

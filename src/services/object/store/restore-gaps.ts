@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
+import { type Gap, withGap } from "./events/positions.ts";
 import { TIMELINE } from "./keys.ts";
-import { type Gap, withGap } from "./positions.ts";
 import type { Begin } from "./protocol.ts";
 
 // A timeline is what a store commits from one restore to the next. An executor begins one before it commits the first event

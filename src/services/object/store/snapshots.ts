@@ -1,6 +1,6 @@
-import { fitted } from "../../../base/memory-limit.ts";
 import { mergeChanges } from "../../../base/merge-changes.ts";
 import { sortedKeysOf } from "../../../base/sorted-keys.ts";
+import { fitted } from "../../../base/system/memory-limit.ts";
 import {
   BLIND_DELETE,
   type BuiltInWriter,

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 
 /** A slot is held for at most this many `timeoutMs`, or this many milliseconds if that is longer. */
 const HOLD_TIMEOUTS = 10;

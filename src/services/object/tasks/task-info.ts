@@ -1,4 +1,4 @@
-import { type ErrorDetails, withDetails } from "../../../base/thrown.ts";
+import { type ErrorDetails, withDetails } from "../../../base/errors/thrown.ts";
 import { classesOf } from "../classes/description.ts";
 import { queueIn } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";

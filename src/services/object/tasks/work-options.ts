@@ -1,7 +1,7 @@
 import * as v from "valibot";
-import { optionsObject } from "../../../base/option-names.ts";
-import { integerIn } from "../../../base/option-types.ts";
-import { parseStrictly } from "../../../base/parse-strictly.ts";
+import { optionsObject } from "../../../base/options/option-names.ts";
+import { integerIn } from "../../../base/options/option-types.ts";
+import { parseStrictly } from "../../../base/options/parse-strictly.ts";
 import { MAX_TIMER_MS } from "../../../timers.ts";
 import { asOption } from "../methods/plan-task.ts";
 import { type Rate, readRate } from "../schedules/rate.ts";

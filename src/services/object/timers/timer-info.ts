@@ -1,4 +1,4 @@
-import type { ErrorDetails } from "../../../base/thrown.ts";
+import type { ErrorDetails } from "../../../base/errors/thrown.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";

@@ -1,4 +1,4 @@
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { quote } from "../common/limits.ts";
 
 /**

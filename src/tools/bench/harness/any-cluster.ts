@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import type { RunContext } from "./bench.ts";
 import { startCluster } from "./cluster.ts";

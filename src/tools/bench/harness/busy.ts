@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { cpus } from "node:os";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { sum } from "../../../base/quantiles.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
 import { delay, performance } from "../../../timers.ts";
 import type { BenchDocument, Machine } from "./document.ts";
 

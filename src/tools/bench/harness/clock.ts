@@ -1,5 +1,5 @@
-import { type Clock, NODE_CLOCK, sleep } from "../../../base/clock.ts";
-import { virtualClockOf } from "../../../base/cluster-clocks.ts";
+import { type Clock, NODE_CLOCK, sleep } from "../../../base/time/clock.ts";
+import { virtualClockOf } from "../../../base/time/cluster-clocks.ts";
 
 /** The clock on which a cluster or an app runs. Only that of a simulated cluster is virtual. */
 export function clockOf(cluster: object | undefined): Clock {

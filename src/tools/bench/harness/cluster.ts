@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import type { Peer } from "../../../actors/peer-handle.ts";
-import { Supervisor } from "../../../actors/supervisor.ts";
-import { type Clock, NODE_CLOCK } from "../../../base/clock.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import { Supervisor } from "../../../actors/app/supervisor.ts";
 import { sum } from "../../../base/quantiles.ts";
+import { type Clock, NODE_CLOCK } from "../../../base/time/clock.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkPages } from "../../../storage/inspection/pages.ts";
 import { journalBytes, journalFile } from "../../../storage/journal/journal-file.ts";

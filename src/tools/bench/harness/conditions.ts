@@ -1,5 +1,5 @@
 // The faults that last for a whole run: lossy links, slow links and slow disks.
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import { number, type Parser } from "../../text/parsers.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import type { Row } from "./bench.ts";

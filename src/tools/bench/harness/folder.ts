@@ -1,9 +1,9 @@
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeTree } from "../../../base/busy-files.ts";
-import { fileSystemOf } from "../../../base/platform.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
+import { removeTree } from "../../../base/system/busy-files.ts";
+import { fileSystemOf } from "../../../base/system/platform.ts";
 import { UsageError } from "../../text/usage-error.ts";
 
 /** A temporary folder. Disposing of it removes the folder. */

@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { ClusterEvent } from "../../../cluster/monitoring/cluster-event.ts";
 import type { BenchResult, Incident } from "./document.ts";
 

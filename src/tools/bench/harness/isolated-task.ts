@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { enclose, onlyOwn } from "../../../base/own-messages.ts";
+import { enclose, onlyOwn } from "../../../base/system/own-messages.ts";
 import { ownModule } from "../../../home.ts";
 import type { RunContext } from "./bench.ts";
 import type { Sample } from "./figures.ts";

@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import { durableKeyValueMap } from "../../../cluster/kv/map/durable-key-value.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { delay } from "../../../timers.ts";

@@ -1,6 +1,14 @@
-import { strictOptions } from "../../../base/option-names.ts";
-import { FUNCTION, integerIn, numberIn, numberThat, optionType, required, SIGNAL } from "../../../base/option-types.ts";
-import { parseStrictly } from "../../../base/parse-strictly.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import {
+  FUNCTION,
+  integerIn,
+  numberIn,
+  numberThat,
+  optionType,
+  required,
+  SIGNAL,
+} from "../../../base/options/option-types.ts";
+import { parseStrictly } from "../../../base/options/parse-strictly.ts";
 
 // What the loops accept.
 

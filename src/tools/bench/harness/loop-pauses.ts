@@ -1,4 +1,4 @@
-import { type Clock, sleep } from "../../../base/clock.ts";
+import { type Clock, sleep } from "../../../base/time/clock.ts";
 import { clearInterval, setInterval } from "../../../timers.ts";
 import type { Clients } from "./clients.ts";
 import { isVirtual } from "./clock.ts";

@@ -1,6 +1,6 @@
 import { EventEmitter, once } from "node:events";
-import { type Clock, sleep } from "../../../base/clock.ts";
 import { sum } from "../../../base/quantiles.ts";
+import { type Clock, sleep } from "../../../base/time/clock.ts";
 import { clearInterval, setImmediate, setInterval } from "../../../timers.ts";
 import { runClients } from "./clients.ts";
 import { clockOf, isVirtual, wait } from "./clock.ts";

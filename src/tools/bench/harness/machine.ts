@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { cpus, loadavg, release, totalmem, type } from "node:os";
-import { classifyFlags, wordsOf } from "../../../base/app-flags.ts";
-import { fileSystemOf } from "../../../base/platform.ts";
+import { classifyFlags, wordsOf } from "../../../base/system/app-flags.ts";
+import { fileSystemOf } from "../../../base/system/platform.ts";
 import { ownModule } from "../../../home.ts";
 import type { Machine } from "./document.ts";
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
-import { type Clock, NODE_CLOCK } from "../../../base/clock.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { sum } from "../../../base/quantiles.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
+import { type Clock, NODE_CLOCK } from "../../../base/time/clock.ts";
 import { isVirtual } from "./clock.ts";
 
 // Time, CPU and memory. What is read from /proc is NaN except on Linux.

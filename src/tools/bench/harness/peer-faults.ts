@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 
 type Target = Pick<Supervisor, "peer" | "faults" | "transferLeadership">;
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { constants } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { delimiter, join } from "node:path";
-import { isAccessible } from "../../../base/is-accessible.ts";
+import { isAccessible } from "../../../base/system/is-accessible.ts";
 import { clearTimeout, delay, setTimeout } from "../../../timers.ts";
 
 interface ProcessOptions {

@@ -1,4 +1,4 @@
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { type BenchContext, type ProgressContext, type Row, Unmeasurable } from "./bench.ts";
 import type { Sample } from "./figures.ts";
 

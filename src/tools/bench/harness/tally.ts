@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { causeOf } from "../../../cluster/client/call-errors.ts";
 import { Latencies } from "./latencies.ts";
 

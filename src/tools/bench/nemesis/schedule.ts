@@ -1,4 +1,4 @@
-import { invariant } from "../../../base/errors.ts";
+import { invariant } from "../../../base/errors/errors.ts";
 import type { Draw } from "../../testing/simulator/draw.ts";
 import type { AnyCluster } from "../harness/any-cluster.ts";
 import { clockOf, wait } from "../harness/clock.ts";

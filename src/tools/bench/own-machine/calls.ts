@@ -1,8 +1,8 @@
-import type { Peer } from "../../../actors/peer-handle.ts";
-import type { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError } from "../../../base/errors.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { headlineOf, messageOf, printed } from "../../../base/errors/thrown.ts";
 import { seededRandom } from "../../../base/random.ts";
-import { headlineOf, messageOf, printed } from "../../../base/thrown.ts";
 import type { MachineOptions } from "../../../cluster/options/supervisor-options.ts";
 import { clearInterval, setInterval } from "../../../timers.ts";
 import type { CompletedCommand } from "../../testing/simulator/workload.ts";

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { messageOf, unlessThrown } from "../../../base/thrown.ts";
+import { messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
 import { isWorkload, type Workload } from "../../testing/simulator/workload.ts";
 import type { Parser } from "../../text/parsers.ts";

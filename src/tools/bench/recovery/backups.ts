@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { restore } from "../../../actors/backups.ts";
+import { restore } from "../../../actors/app/backups.ts";
 import { performance } from "../../../timers.ts";
 import type { BenchContext } from "../harness/bench.ts";
 import { snapshotAll } from "../harness/cluster.ts";

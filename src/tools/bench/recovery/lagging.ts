@@ -1,5 +1,5 @@
-import type { Peer } from "../../../actors/peer-handle.ts";
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import { sum } from "../../../base/quantiles.ts";
 import { delay, performance, timeoutSignal } from "../../../timers.ts";
 import { type BenchContext, type Row, Unmeasurable } from "../harness/bench.ts";

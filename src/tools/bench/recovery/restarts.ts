@@ -1,5 +1,5 @@
-import type { Peer } from "../../../actors/peer-handle.ts";
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Peer } from "../../../actors/app/peer-handle.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { ClusterEvents } from "../../../cluster/monitoring/event-feed.ts";
 import { performance } from "../../../timers.ts";
 import type { BenchContext, ProgressContext } from "../harness/bench.ts";

@@ -1,6 +1,6 @@
 import { mkdir, open, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import type { BenchDocument } from "../harness/document.ts";
 import { drawCharts } from "./charts.ts";

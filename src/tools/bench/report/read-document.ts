@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { toText } from "../../testing/history-file/text.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import type { BenchDocument } from "../harness/document.ts";

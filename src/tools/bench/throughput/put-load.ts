@@ -1,4 +1,4 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import { KvClient } from "../../../cluster/kv/client.ts";
 import type { Durability } from "../../../storage/store.ts";
 import type { RunContext } from "../harness/bench.ts";

@@ -1,5 +1,5 @@
-import { NODE_CLOCK } from "../../../base/clock.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
+import { NODE_CLOCK } from "../../../base/time/clock.ts";
 import { type Began, labHelpers } from "../../testing/lab-helpers.ts";
 import { ClusterWatch } from "../../testing/watch.ts";
 import type { RaftCluster } from "../scenarios/lab.ts";

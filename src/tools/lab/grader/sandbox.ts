@@ -1,6 +1,6 @@
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { hashSeed, type Random, seededRandom } from "../../../base/random.ts";
-import { messageOf } from "../../../base/thrown.ts";
 import { nextIteration } from "../../../timers.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import type {

@@ -1,5 +1,5 @@
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { isEqual } from "../../../base/is-equal.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import { Failure } from "./failure.ts";
 

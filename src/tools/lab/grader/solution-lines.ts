@@ -1,5 +1,5 @@
 import { fileURLToPath } from "node:url";
-import { headlineOf, isError } from "../../../base/thrown.ts";
+import { headlineOf, isError } from "../../../base/errors/thrown.ts";
 
 /** Enough to reach the solution's line from within Node's module loader. */
 const STACK_FRAMES = 40;

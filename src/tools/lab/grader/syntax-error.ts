@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { isError } from "../../../base/thrown.ts";
+import { isError } from "../../../base/errors/thrown.ts";
 import { asModule } from "../../../cluster/threads/loader.ts";
 import { resolvePackage } from "../../../home.ts";
 

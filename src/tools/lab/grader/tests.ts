@@ -1,4 +1,4 @@
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import type { Totals } from "../../testing/lab-helpers.ts";
 import { Lab, type RaftCluster, type RaftLab } from "../scenarios/lab.ts";
 import { raftScenarios } from "../scenarios/raft.ts";

@@ -1,6 +1,6 @@
 import { createHook } from "node:async_hooks";
 import { BroadcastChannel, threadId } from "node:worker_threads";
-import { messageOf } from "../../../base/thrown.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import { endlessLoop, LoadError, raftOf, type SolutionFile } from "./failure.ts";
 import { serviceTests } from "./kv/tests.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { KvClients, type VersionedCaller } from "./kv-clients.ts";
 import { ELECTION_MS, expect, type Lab } from "./lab.ts";
 import type { ScenarioSpec } from "./scenario.ts";

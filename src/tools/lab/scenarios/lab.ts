@@ -1,4 +1,4 @@
-import type { Faults } from "../../../actors/fault-control.ts";
+import type { Faults } from "../../../actors/app/fault-control.ts";
 import type { PeerStatus } from "../../../actors/shared/status-table.ts";
 import type { Random } from "../../../base/random.ts";
 import type { PeerId } from "../../../raft/message.ts";

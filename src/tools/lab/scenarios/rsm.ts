@@ -1,6 +1,6 @@
-import { backoff } from "../../../base/backoff.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { withTimeout } from "../../../base/with-timeout.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { backoff } from "../../../base/time/backoff.ts";
+import { withTimeout } from "../../../base/time/with-timeout.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { performance } from "../../../timers.ts";
 import { LabError } from "../../testing/lab-error.ts";

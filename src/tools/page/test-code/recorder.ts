@@ -1,4 +1,4 @@
-import { Supervisor } from "../../../actors/supervisor.ts";
+import { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { Action, Mark, Observation, Step } from "./steps.ts";
 import { testFileOf } from "./test-file.ts";
 

@@ -1,4 +1,4 @@
-import { invariant } from "../../../base/errors.ts";
+import { invariant } from "../../../base/errors/errors.ts";
 import { membersOf } from "../../../raft/configurations.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { hasMajority, leaderOf, type Observation } from "./steps.ts";

@@ -1,7 +1,7 @@
 import timers, * as timerImports from "node:timers";
 import promises, * as promiseImports from "node:timers/promises";
 import { format } from "node:util";
-import { NODE_CLOCK } from "../../../base/clock.ts";
+import { NODE_CLOCK } from "../../../base/time/clock.ts";
 import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../../../timers.ts";
 import { currentHost, type Host } from "./host.ts";
 import { type AnyFunction, intercept, replace } from "./replace.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import type { ClientId, OperationOutcome } from "../history.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import { type HistoryItem, toClient, toOp, toWhole, toWord, wrongField } from "./fields.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import type { ClientId } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { isEdnText, parseWhole } from "./edn.ts";

@@ -1,5 +1,5 @@
-import { extentOf, parseExactJson } from "../../../base/exact-json.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { extentOf, parseExactJson } from "../../../base/bytes/exact-json.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 import { inspectShort } from "../inspect-short.ts";
 import { invalidAt, MAX_DEPTH, type Scanner } from "./scanner.ts";
 

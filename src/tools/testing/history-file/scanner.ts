@@ -1,5 +1,5 @@
-import { RaftError } from "../../../base/errors.ts";
-import { closingQuote } from "../../../base/exact-json.ts";
+import { closingQuote } from "../../../base/bytes/exact-json.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { inspectShort } from "../inspect-short.ts";
 
 /**

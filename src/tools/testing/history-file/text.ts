@@ -1,9 +1,9 @@
 import { constants } from "node:buffer";
 import { getHeapStatistics } from "node:v8";
 import { gunzipSync } from "node:zlib";
-import { decodeText } from "../../../base/decode-text.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { decodeText } from "../../../base/bytes/decode-text.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
 
 /** A quarter of the memory of this process, since checking a history takes up to four times the memory of its text. */
 const MAX_AFFORDABLE_BYTES = Math.floor(getHeapStatistics().heap_size_limit / 4);

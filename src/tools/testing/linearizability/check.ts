@@ -1,10 +1,10 @@
 import { availableParallelism } from "node:os";
-import { fromErrorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { fromErrorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { processWarning } from "../../../base/errors/process-warning.ts";
 import { append } from "../../../base/group.ts";
-import { strictOptions } from "../../../base/option-names.ts";
-import { integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
-import { processWarning } from "../../../base/process-warning.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { integerIn, numberIn, optionType, SIGNAL } from "../../../base/options/option-types.ts";
 import { nextIteration } from "../../../timers.ts";
 import { checkArgument, HISTORY } from "../arguments.ts";
 import type { Operation } from "../history.ts";

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { inspectShort } from "../inspect-short.ts";
 import type { Model, NarrowModel } from "./model.ts";
 import { isInherited } from "./models.ts";

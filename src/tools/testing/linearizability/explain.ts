@@ -1,4 +1,4 @@
-import { objectWith } from "../../../base/option-types.ts";
+import { objectWith } from "../../../base/options/option-types.ts";
 import { checkArgument, DESCRIBER } from "../arguments.ts";
 import type { Operation } from "../history.ts";
 import { inspectShort } from "../inspect-short.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { KeyValueWrite } from "../../../cluster/kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";

@@ -1,7 +1,7 @@
 import { types } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { isPlain } from "../../../base/plain-data.ts";
-import { unlessThrown } from "../../../base/thrown.ts";
 
 /**
  * A string that is equal for two values exactly if they have the same structure and content. Values may be plain data,

@@ -1,5 +1,5 @@
-import { type ErrorData, errorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { type ErrorData, errorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import type { Operation } from "../history.ts";
 import { modelNamed } from "./models.ts";
 import { checkPartition, type Limits, type PartitionResult } from "./partition.ts";

@@ -1,5 +1,5 @@
-import { RaftError } from "../../../base/errors.ts";
-import { FUNCTION } from "../../../base/option-types.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { FUNCTION } from "../../../base/options/option-types.ts";
 import { dropPromise, isThenable } from "../../../machine/contract/promises.ts";
 import { Overlay } from "../../../machine/overlay.ts";
 import type { StateRange, StateReader, StateWriter } from "../../../machine/state-machine.ts";

@@ -1,7 +1,7 @@
 import { types } from "node:util";
-import { type Clock, NODE_CLOCK } from "../../../base/clock.ts";
-import { invalidOption } from "../../../base/invalid-option.ts";
-import { strictOptions } from "../../../base/option-names.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { type Clock, NODE_CLOCK } from "../../../base/time/clock.ts";
 import { parseOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkClassNames, type Objects, objectsOf } from "../../../services/object/api/open-handle.ts";
 import { describe, readCatalog } from "../../../services/object/classes/catalog.ts";
@@ -17,11 +17,11 @@ import {
   parseObjectOptions,
 } from "../../../services/object/serving/options.ts";
 import { serve } from "../../../services/object/serving/serve.ts";
-import { consumersIn } from "../../../services/object/store/consumers.ts";
-import { keptIn } from "../../../services/object/store/event-log.ts";
+import { consumersIn } from "../../../services/object/store/events/consumers.ts";
+import { keptIn } from "../../../services/object/store/events/event-log.ts";
 import { HEAD } from "../../../services/object/store/protocol.ts";
-import { nextTaskDue } from "../../../services/object/store/tasks.ts";
-import { nextDue } from "../../../services/object/store/timers.ts";
+import { nextTaskDue } from "../../../services/object/store/work/tasks.ts";
+import { nextDue } from "../../../services/object/store/work/timers.ts";
 import { RunningWorker } from "../../../services/object/tasks/worker.ts";
 import { clearTimeout, delay, setTimeout, wallNow } from "../../../timers.ts";
 import { withReadings } from "../globals/readings.ts";

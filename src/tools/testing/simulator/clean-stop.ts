@@ -8,7 +8,7 @@ import {
   stoppedWithoutSnapshot,
 } from "../../../actors/supervision/stop-snapshot.ts";
 import { firstRoster } from "../../../actors/transport/roster.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { findPeer } from "../../../cluster/client/client.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { Scheduler } from "./objects/scheduler.ts";

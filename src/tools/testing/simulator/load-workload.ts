@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { intendedName } from "../../../base/misspelling.ts";
+import { intendedName } from "../../../base/options/misspelling.ts";
 import { durableKeyValueMap } from "../../../cluster/kv/map/durable-key-value.ts";
 import type { MachineSpec } from "../../../machine/load.ts";
 import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";

@@ -1,6 +1,6 @@
-import type { Warn } from "../../../base/errors.ts";
-import { processWarning } from "../../../base/process-warning.ts";
-import { warnOnce } from "../../../base/warn-once.ts";
+import type { Warn } from "../../../base/errors/errors.ts";
+import { processWarning } from "../../../base/errors/process-warning.ts";
+import { warnOnce } from "../../../base/errors/warn-once.ts";
 import { checkDeclarations } from "../../../machine/contract/declarations.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 

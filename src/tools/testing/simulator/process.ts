@@ -2,7 +2,7 @@ import { Driver, type DriverOptions } from "../../../actors/peer/driver.ts";
 import { timingOf } from "../../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../../actors/recording/traced-raft.ts";
 import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/transport/wire.ts";
-import type { RaftError } from "../../../base/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import { setCommandSecret } from "../../../machine/command-clock.ts";

@@ -1,8 +1,8 @@
 import { isMainThread } from "node:worker_threads";
-import { appFlags } from "../../../base/app-flags.ts";
-import { fromErrorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { messageOf } from "../../../base/thrown.ts";
+import { fromErrorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { messageOf } from "../../../base/errors/thrown.ts";
+import { appFlags } from "../../../base/system/app-flags.ts";
 import { describeCall } from "../../../cluster/threads/machine-calls.ts";
 import type { Pool } from "../../../cluster/threads/pool.ts";
 import { emptyResult } from "./call-counts.ts";

@@ -1,7 +1,7 @@
 import { ClientNetwork } from "../../../actors/transport/client-network.ts";
 import { FaultTable } from "../../../actors/transport/faults.ts";
-import type { Clock } from "../../../base/clock.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import type { Port } from "../../../cluster/client/channel.ts";
 import { Client } from "../../../cluster/client/client.ts";
 import type { Proposer } from "../../../cluster/client/proposer.ts";

@@ -1,5 +1,5 @@
-import { invariant, type RaftError } from "../../../base/errors.ts";
-import { headlineOf } from "../../../base/thrown.ts";
+import { invariant, type RaftError } from "../../../base/errors/errors.ts";
+import { headlineOf } from "../../../base/errors/thrown.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import { packQueries } from "../../../cluster/replica/queries.ts";

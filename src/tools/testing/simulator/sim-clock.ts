@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 
 /** The wall-clock time at which every run begins: 2026-01-01. */
 export const BEGIN_MS = 1_767_225_600_000;

@@ -1,5 +1,5 @@
 import { type Delivery, forEachFrame, type Packet, packetWith } from "../../../actors/transport/wire.ts";
-import { crc32 } from "../../../base/crc32.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
 import type { MessageType } from "../../../raft/message.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";

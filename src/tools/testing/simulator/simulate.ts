@@ -1,11 +1,11 @@
 import { availableParallelism } from "node:os";
 import { types } from "node:util";
-import { RaftError } from "../../../base/errors.ts";
-import { invalidOption } from "../../../base/invalid-option.ts";
-import { strictOptions } from "../../../base/option-names.ts";
-import { BOOLEAN, FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/option-types.ts";
-import { parseStrictly } from "../../../base/parse-strictly.ts";
-import { periodOf } from "../../../base/parse-time.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
+import { strictOptions } from "../../../base/options/option-names.ts";
+import { BOOLEAN, FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/options/option-types.ts";
+import { parseStrictly } from "../../../base/options/parse-strictly.ts";
+import { periodOf } from "../../../base/time/parse-time.ts";
 import { optionsSchema } from "../../../cluster/options/schema.ts";
 import { checkArgument, LIST } from "../arguments.ts";
 import { addCounts, type CallCounts, describeAllThrown, noCalls } from "./call-counts.ts";

@@ -1,7 +1,7 @@
 import { threadId } from "node:worker_threads";
-import { type ErrorData, errorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
-import { everyTick } from "../../../base/ticks.ts";
+import { type ErrorData, errorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { everyTick } from "../../../base/time/ticks.ts";
 import { loadFactory } from "../../../cluster/replica/load-machine.ts";
 import { setCommandSecret } from "../../../machine/command-clock.ts";
 import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";

@@ -1,7 +1,7 @@
 import { createRaft as createTraced, type RaftFactory } from "../../../actors/recording/traced-raft.ts";
 import type { Delivery, Packet } from "../../../actors/transport/wire.ts";
-import { crc32 } from "../../../base/crc32.ts";
-import { invariant } from "../../../base/errors.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
+import { invariant } from "../../../base/errors/errors.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import type { TraceStep } from "../../../cluster/monitoring/trace.ts";
 import { secretOfSeed } from "../../../machine/secret.ts";

@@ -1,7 +1,7 @@
-import { forgetAbort, whenAborted } from "../../../base/abort.ts";
-import { sleep } from "../../../base/clock.ts";
-import { deferred, type Outcome } from "../../../base/deferred.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
+import { sleep } from "../../../base/time/clock.ts";
+import { deferred, type Outcome } from "../../../base/time/deferred.ts";
 import type { Call } from "../../../cluster/client/call.ts";
 import type { Proposer } from "../../../cluster/client/proposer.ts";
 import { LabError } from "../lab-error.ts";

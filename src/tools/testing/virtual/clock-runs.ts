@@ -1,5 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
-import { invalidOption } from "../../../base/invalid-option.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import { currentHost, hosts } from "../globals/host.ts";
 import { installGlobals } from "../globals/install.ts";

@@ -3,7 +3,7 @@ import { FirstStart } from "../../../actors/supervision/first-start.ts";
 import type { Leadership } from "../../../actors/supervision/leadership.ts";
 import type { Operation } from "../../../actors/supervision/operation.ts";
 import { StopSnapshot, stoppedWithoutSnapshot } from "../../../actors/supervision/stop-snapshot.ts";
-import { RaftError, type Warn } from "../../../base/errors.ts";
+import { RaftError, type Warn } from "../../../base/errors/errors.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { PeerId } from "../../../raft/message.ts";

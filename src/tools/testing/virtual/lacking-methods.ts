@@ -1,5 +1,5 @@
-import type { Supervisor } from "../../../actors/supervisor.ts";
-import { RaftError } from "../../../base/errors.ts";
+import type { Supervisor } from "../../../actors/app/supervisor.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 
 function refusalOf(method: string): RaftError {
   const message = `a simulated cluster has no ${method}(), which needs threads or files; use spawnCluster instead of simulateCluster`;

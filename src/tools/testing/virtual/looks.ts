@@ -1,4 +1,4 @@
-import { type Clock, sleep } from "../../../base/clock.ts";
+import { type Clock, sleep } from "../../../base/time/clock.ts";
 
 /** The longest time that one look takes. It is about a heartbeat interval, so a few looks see an election. */
 const MAX_LOOK_MS = 64;

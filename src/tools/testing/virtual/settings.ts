@@ -1,5 +1,5 @@
-import { invalidOption } from "../../../base/invalid-option.ts";
 import { isObject } from "../../../base/is-object.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { type ParsedOptions, parseOptions } from "../../../cluster/options/supervisor-options.ts";
 import { refuseUnsetDirectory } from "../../../cluster/options/unset-directory.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";

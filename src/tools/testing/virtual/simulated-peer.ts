@@ -13,10 +13,10 @@ import {
   wantedAfter,
 } from "../../../actors/supervision/lifecycle-state.ts";
 import type { Network } from "../../../actors/transport/network.ts";
-import { sleep } from "../../../base/clock.ts";
-import { deferred, type Outcome } from "../../../base/deferred.ts";
-import { errorData, errorTagOf, fromErrorData } from "../../../base/error-data.ts";
-import { RaftError } from "../../../base/errors.ts";
+import { errorData, errorTagOf, fromErrorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { sleep } from "../../../base/time/clock.ts";
+import { deferred, type Outcome } from "../../../base/time/deferred.ts";
 import type { Client } from "../../../cluster/client/client.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import { Restarter } from "../../../cluster/threads/restarter.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "../../../base/clock.ts";
+import type { Clock } from "../../../base/time/clock.ts";
 import { clearTimeout, queueMicrotask, setImmediate, setTimeout } from "../../../timers.ts";
 import { hosts } from "../globals/host.ts";
 import type { EventQueue } from "../simulator/event-queue.ts";

@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import { Claims } from "../../../../src/services/etcd/member/claims.ts";
 
 /** A call that waits behind another place, until `ended` settles. */

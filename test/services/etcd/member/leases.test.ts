@@ -1,6 +1,6 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import type { Session } from "../../../../src/cluster/client/session.ts";
 import { Tokens } from "../../../../src/services/etcd/auth/tokens.ts";
 import type { EtcdCommand, EtcdQuery } from "../../../../src/services/etcd/machine.ts";

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Peer } from "../../../../src/actors/peer-handle.ts";
+import type { Peer } from "../../../../src/actors/app/peer-handle.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
 import { type Program, startProcess } from "../../../../src/tools/bench/harness/process.ts";
 import type { Reply } from "../client.ts";

@@ -1,5 +1,5 @@
 import { setImmediate } from "node:timers/promises";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import {
   deleteObject,
   emit,

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { type Objects, open, replicate, restore } from "../../../../src/index.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
-import { type Gap, numberOf, positionOf, withGap } from "../../../../src/services/object/store/positions.ts";
+import { type Gap, numberOf, positionOf, withGap } from "../../../../src/services/object/store/events/positions.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { Account } from "../fixtures/classes.ts";
 import { exportOf, importOf } from "../transfer.ts";

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { NODE_CLOCK } from "../../../../src/base/clock.ts";
+import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
 import { CallQueue, QueuedCall } from "../../../../src/services/object/executor/call-queue.ts";
 import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
 import { serialize } from "../../../../src/services/object/values/copy.ts";

@@ -1,6 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { NODE_CLOCK } from "../../../../src/base/clock.ts";
+import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
 import { cancelTask, enqueue, RaftError, type WorkOptions } from "../../../../src/index.ts";
 import { DirectLeases } from "../../../../src/services/object/executor/direct-leases.ts";
 import {

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import { find, objectOf } from "../../../../src/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 

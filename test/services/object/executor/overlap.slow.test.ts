@@ -1,8 +1,8 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import { enqueue, objectOf, schedule, unschedule } from "../../../../src/index.ts";
 import { COMMIT, type Command, type Query, ROWS } from "../../../../src/services/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";

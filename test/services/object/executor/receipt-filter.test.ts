@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { hashOf } from "../../../../src/services/object/common/ids.ts";
 import { ReceiptFilter } from "../../../../src/services/object/executor/receipt-filter.ts";
 import { type Effect, PUT_RECEIPT } from "../../../../src/services/object/store/protocol.ts";

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { NODE_CLOCK } from "../../../../src/base/clock.ts";
-import { RaftError, type RaftErrorCode } from "../../../../src/base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../../../src/base/errors/errors.ts";
+import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
 import { watchOf } from "../../../../src/services/object/executor/store-watch.ts";
 
 /** A waiter whose check reads nothing, on a session that fails at once. It gives up after 100 checks, in case of a spin. */

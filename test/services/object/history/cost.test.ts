@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { NODE_CLOCK } from "../../../../src/base/clock.ts";
+import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
 import { emit } from "../../../../src/index.ts";
 import { SWEEP_HISTORY } from "../../../../src/services/object/store/history/format.ts";
 import { historyStatus } from "../../../../src/services/object/store/history/sweep.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { restore } from "../../../../src/actors/backups.ts";
+import { restore } from "../../../../src/actors/app/backups.ts";
 import { showOverview } from "../../../../src/cli/objects/show.ts";
 import { open } from "../../../../src/index.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";

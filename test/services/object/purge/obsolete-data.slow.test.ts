@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import { durableKeyValueMap, open } from "../../../../src/index.ts";
 import { COMMIT, DEFINE_INDEX, PUT_RECEIPT, ROWS, SAME_KEYS } from "../../../../src/services/object/store/protocol.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../../../actors/fixtures/cluster.ts";

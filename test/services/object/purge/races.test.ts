@@ -5,7 +5,7 @@ import { packOpenSession, packSessionCommand, Sessions } from "../../../../src/m
 import { wholeOf } from "../../../../src/raft/entry.ts";
 import { StoreClient } from "../../../../src/services/object/executor/store-client.ts";
 import { ABSENT, COMMIT } from "../../../../src/services/object/store/protocol.ts";
-import { redactTask } from "../../../../src/services/object/store/redaction.ts";
+import { redactTask } from "../../../../src/services/object/store/work/redaction.ts";
 import { IndexStore } from "../store/index-store.ts";
 
 test("a command that is resent after its result was dropped is not applied again, and a commit's outcome is unknown", async () => {

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterEach, expect, test, vi } from "vitest";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { inspect } from "../../../../src/cli/inspect.ts";
 import { MAX_ATTEMPTS } from "../../../../src/cluster/backup/cluster-stores.ts";
 import { backup, open, restore, type Supervisor } from "../../../../src/index.ts";

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import { NO_WORK } from "../../../../src/services/object/runner/instance-runner.ts";
 import { ThreadRunner } from "../../../../src/services/object/runner/thread-runner.ts";
 

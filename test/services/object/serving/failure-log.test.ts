@@ -1,6 +1,6 @@
 import { format } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { schedule } from "../../../../src/index.ts";
 import { FailureLog } from "../../../../src/services/object/serving/failure-log.ts";
 import { openInMemory } from "../../../../src/tools/testing/index.ts";

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { open } from "../../../../src/index.ts";
 import { STORE_FORMAT, UPGRADE_STEP } from "../../../../src/services/object/store/protocol.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type Objects, open, replicate, restore } from "../../../../src/index.ts";
 import { startEtcd } from "../../../../src/services/etcd/index.ts";
-import { at } from "../../../../src/services/hosts/move.ts";
+import { at } from "../../../../src/services/hosts/moving/move.ts";
 import { readObjects } from "../../../../src/services/object/data/stored-objects.ts";
 import { unpackAside } from "../../../compatibility/open-states.ts";
 import { Member } from "../../../compatibility/roster.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { encodeValue, textInKey, valueInKey } from "../../../../src/services/object/classes/index-key.ts";
 import type { RangeOptions } from "../../../../src/services/object/classes/index-types.ts";
 import { planPage, planRange } from "../../../../src/services/object/methods/plan-query.ts";
-import { resultOf } from "../../../../src/services/object/store/exact-sum.ts";
+import { resultOf } from "../../../../src/services/object/store/indexes/exact-sum.ts";
 import {
   type CountStep,
   DEFINE_INDEX,

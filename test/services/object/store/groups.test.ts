@@ -4,7 +4,7 @@ import type { IndexValue } from "../../../../src/services/object/classes/index-t
 import { groupAll, planGroups } from "../../../../src/services/object/indexes/groups.ts";
 import type { AskIndex } from "../../../../src/services/object/indexes/queries.ts";
 import type { GroupOptions } from "../../../../src/services/object/indexes/types.ts";
-import { addToSum, emptySum, mergeSum, resultOf } from "../../../../src/services/object/store/exact-sum.ts";
+import { addToSum, emptySum, mergeSum, resultOf } from "../../../../src/services/object/store/indexes/exact-sum.ts";
 import {
   DEFINE_VERIFIED_INDEX,
   DELETE,

@@ -2,7 +2,7 @@ import { Overlay } from "../../../../src/machine/overlay.ts";
 import type { StateReader, StateWriter } from "../../../../src/machine/state-machine.ts";
 import type { IndexDefinition } from "../../../../src/services/object/classes/index-definition.ts";
 import { lineOf, WHOLE_KEY } from "../../../../src/services/object/state/lines.ts";
-import { indexesIn } from "../../../../src/services/object/store/indexes.ts";
+import { indexesIn } from "../../../../src/services/object/store/indexes/indexes.ts";
 import { ROW_PREFIX, VERSION } from "../../../../src/services/object/store/keys.ts";
 import ObjectStore from "../../../../src/services/object/store/object-store.ts";
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { queueObject } from "../../../../src/services/object/common/object-names.ts";
-import { verifyIndexes } from "../../../../src/services/object/store/index-verification.ts";
+import { verifyIndexes } from "../../../../src/services/object/store/indexes/index-verification.ts";
 import { HELD_INDEX, RECEIPT_PREFIX, ROW_PREFIX } from "../../../../src/services/object/store/keys.ts";
 import {
   ABSENT,

@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { NODE_CLOCK } from "../../../../src/base/clock.ts";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import type { QueryOptions } from "../../../../src/cluster/client/call-options.ts";
 import { enqueue, RaftError, type TaskContext } from "../../../../src/index.ts";
 import { EXCHANGE, type Exchanged } from "../../../../src/services/object/store/protocol.ts";

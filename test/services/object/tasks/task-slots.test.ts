@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { type Clock, NODE_CLOCK } from "../../../../src/base/clock.ts";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { type Clock, NODE_CLOCK } from "../../../../src/base/time/clock.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import type { RaftError, TaskContext } from "../../../../src/index.ts";
 import { EXCHANGE, type Exchanged } from "../../../../src/services/object/store/protocol.ts";
 import { parseWorkOptions, type WorkOptions } from "../../../../src/services/object/tasks/work-options.ts";

@@ -1,11 +1,11 @@
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
-import { deferred } from "../../../../src/base/deferred.ts";
+import { deferred } from "../../../../src/base/time/deferred.ts";
 import { dueTime, open } from "../../../../src/index.ts";
 import { checkSize } from "../../../../src/services/object/data/check-size.ts";
 import type { Line } from "../../../../src/services/object/data/lines.ts";
 import { type Backlog, EXCHANGE, TASK, TIMER, UPGRADE_STEP } from "../../../../src/services/object/store/protocol.ts";
-import { readSlot } from "../../../../src/services/object/store/timers.ts";
+import { readSlot } from "../../../../src/services/object/store/work/timers.ts";
 import { openInMemory } from "../../../../src/tools/testing/index.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { compiled } from "../../../built/compiled.ts";

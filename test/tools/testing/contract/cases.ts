@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import type { Peer } from "../../../../src/actors/peer-handle.ts";
+import type { Peer } from "../../../../src/actors/app/peer-handle.ts";
 import type { ClusterEvent } from "../../../../src/cluster/monitoring/cluster-event.ts";
 import type { ClusterOptions, TestCluster } from "../../../../src/tools/testing/index.ts";
 

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import type { Faults } from "../../../../src/actors/fault-control.ts";
+import type { Faults } from "../../../../src/actors/app/fault-control.ts";
 import { type Cases, expectEvents, type Fixture, RETRY, rejects } from "./cases.ts";
 
 /** Expects these successive sets of the peers that p1 reaches. */

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import type { Peer } from "../../../../src/actors/peer-handle.ts";
+import type { Peer } from "../../../../src/actors/app/peer-handle.ts";
 import { type Cases, expectEvents, LOCAL, RETRY, rejects, until } from "./cases.ts";
 
 export const PEER: Cases<Peer> = {

@@ -1,5 +1,5 @@
 import { describe, expect, inject, it } from "vitest";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { KeyValueMap } from "../../../../src/cluster/kv/map/key-value.ts";
 import { investigate } from "../../../../src/tools/testing/simulator/investigate.ts";
 import { drawPlan } from "../../../../src/tools/testing/simulator/plan.ts";

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { RaftError } from "../../../../src/base/errors.ts";
+import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { drawFailure } from "../../../../src/tools/testing/simulator/draw-failure.ts";
 import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 

@@ -6,7 +6,7 @@ import { simulateCluster } from "../../../../src/tools/testing/index.ts";
 import { LACKING_METHODS } from "../../../../src/tools/testing/virtual/lacking-methods.ts";
 
 test("a simulated cluster has each public method of a supervisor", async () => {
-  const source = await readFile(new URL("../../../../src/actors/supervisor.ts", import.meta.url), "utf8");
+  const source = await readFile(new URL("../../../../src/actors/app/supervisor.ts", import.meta.url), "utf8");
   const internal = Array.from(source.matchAll(/@internal[\s\S]*?\*\/\s+(?:async )?(\w+)/g), ([, name]) => name);
   const methods = Object.entries(Object.getOwnPropertyDescriptors(Supervisor.prototype))
     .filter(([name, { value }]) => typeof value === "function" && !internal.includes(name))

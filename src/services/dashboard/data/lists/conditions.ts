@@ -1,5 +1,5 @@
-import { periodOf, TIME_EXAMPLES, textsAround, timeDoubtOf, timeOfText } from "../../../../base/parse-time.ts";
-import { unlessThrown } from "../../../../base/thrown.ts";
+import { unlessThrown } from "../../../../base/errors/thrown.ts";
+import { periodOf, TIME_EXAMPLES, textsAround, timeDoubtOf, timeOfText } from "../../../../base/time/parse-time.ts";
 import type { IndexValue } from "../../../../index.ts";
 import { HttpError } from "../../http/errors.ts";
 import { parseBigInt, parseNumber } from "../value-types.ts";

@@ -1,7 +1,7 @@
-import { DECIMAL, headerOf, Literal, MAX_REFERENCES, plainCell, textCell } from "../../../../base/csv.ts";
+import { messageOf } from "../../../../base/errors/thrown.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { messageOf } from "../../../../base/thrown.ts";
 import type { ClassCodec, ClassInfo } from "../../../../index.ts";
+import { DECIMAL, headerOf, Literal, MAX_REFERENCES, plainCell, textCell } from "../../../object/plain/csv.ts";
 import { HttpError } from "../../http/errors.ts";
 import type { AnyObjects } from "../app.ts";
 import { allIds, choosePlan, indexSteps, START } from "./plan.ts";

@@ -1,4 +1,4 @@
-import { similarName } from "../../../../base/misspelling.ts";
+import { similarName } from "../../../../base/options/misspelling.ts";
 import { plural } from "../../../../base/quantities.ts";
 import { type AnyObjects, READ } from "../app.ts";
 import { type Condition, TESTS } from "./conditions.ts";

@@ -1,6 +1,6 @@
-import { DECIMAL } from "../../../../base/csv.ts";
 import { isObject } from "../../../../base/is-object.ts";
 import type { IndexValue } from "../../../../index.ts";
+import { DECIMAL } from "../../../object/plain/csv.ts";
 import { describe, isComposite } from "../parts.ts";
 
 // Compares values as an index does, so that a filter finds the same objects with and without one.

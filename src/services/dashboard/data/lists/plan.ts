@@ -1,4 +1,4 @@
-import { periodOf } from "../../../../base/parse-time.ts";
+import { periodOf } from "../../../../base/time/parse-time.ts";
 import type { ClassInfo, IndexInfo, IndexValue, RangeOptions } from "../../../../index.ts";
 import { performance } from "../../../../timers.ts";
 import { type AnyObjects, READ } from "../app.ts";

@@ -1,4 +1,4 @@
-import { valueAt } from "../../../../base/value-at.ts";
+import { valueAt } from "../../../object/plain/value-at.ts";
 import { HttpError } from "../../http/errors.ts";
 import type { Fields } from "../app.ts";
 import { type Condition, conditionOf } from "./conditions.ts";

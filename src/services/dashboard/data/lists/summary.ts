@@ -1,6 +1,6 @@
-import { valueAt } from "../../../../base/value-at.ts";
 import type { ClassInfo, IndexValue } from "../../../../index.ts";
 import { performance } from "../../../../timers.ts";
+import { valueAt } from "../../../object/plain/value-at.ts";
 import { HttpError } from "../../http/errors.ts";
 import type { AnyObjects, Fields } from "../app.ts";
 import { doubtOf } from "./conditions.ts";

@@ -1,7 +1,7 @@
-import { RaftError } from "../../../../base/errors.ts";
-import { invalidOption } from "../../../../base/invalid-option.ts";
+import { RaftError } from "../../../../base/errors/errors.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { strictOptions } from "../../../../base/option-names.ts";
+import { invalidOption } from "../../../../base/options/invalid-option.ts";
+import { strictOptions } from "../../../../base/options/option-names.ts";
 import { quote } from "../../common/limits.ts";
 import { primitiveText } from "../../values/encoder.ts";
 import type { Reversal } from "./reversal.ts";

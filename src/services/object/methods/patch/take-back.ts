@@ -1,6 +1,6 @@
 import { types } from "node:util";
-import { countReferences } from "../../../../base/count-references.ts";
 import { isObject } from "../../../../base/is-object.ts";
+import { countReferences } from "../../plain/count-references.ts";
 import type { State } from "../../state/state.ts";
 import type { Classes } from "../../values/classes.ts";
 import type { Optional } from "./changes.ts";

@@ -1,5 +1,5 @@
+import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { unlessThrown } from "../../../../base/thrown.ts";
 import { objectsOf } from "../../state/detach.ts";
 import { LinkingEncoder } from "../../state/exact-copy.ts";
 import { FieldWatch } from "../../state/field-watch.ts";

@@ -2,7 +2,7 @@ import { insert } from "../../../../machine/built-in-writer.ts";
 import { beginStep } from "../../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, idIn } from "../../common/object-names.ts";
-import { keptIn } from "../event-log.ts";
+import { keptIn } from "../events/event-log.ts";
 import { erasureKey, historyKey, LEDGER, latestEntryKey, objectHistoryKey, tombstoneKey } from "../keys.ts";
 import { type Effect, ENTRY, EVENT } from "../protocol.ts";
 import { timelineIn } from "../restore-gaps.ts";

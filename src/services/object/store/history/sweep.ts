@@ -2,7 +2,7 @@ import { blindDelete } from "../../../../machine/built-in-writer.ts";
 import { beginStep } from "../../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, idIn } from "../../common/object-names.ts";
-import { eraseEvents, keptIn } from "../event-log.ts";
+import { eraseEvents, keptIn } from "../events/event-log.ts";
 import { erasureKey, integerAt, LEDGER, objectHistoryKey, objectHistoryPrefix, tombstoneKey } from "../keys.ts";
 import type { ClassLog, HistoryStatus, Ledger, StoredEntry, Tombstone } from "./format.ts";
 import { entriesIn } from "./pages.ts";

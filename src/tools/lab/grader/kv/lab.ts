@@ -1,5 +1,5 @@
 import { labrpcFailureMs, labrpcPlan } from "../../../../actors/transport/labrpc.ts";
-import { messageOf } from "../../../../base/thrown.ts";
+import { messageOf } from "../../../../base/errors/thrown.ts";
 import type { Totals } from "../../../testing/lab-helpers.ts";
 import type { KvCaller, KvLab } from "../../scenarios/kv-lab.ts";
 import type { Scenario } from "../../scenarios/scenario.ts";

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { equalBytes } from "../../../../base/bytes.ts";
+import { equalBytes } from "../../../../base/bytes/bytes.ts";
 import { inspectShort } from "../../../testing/inspect-short.ts";
 import type { KvClerk, KvClerkEnvironment, KvServer, KvServerEnvironment } from "../../../testing/lab-service.ts";
 import type { ApplyMessage, SolutionClass } from "../../../testing/lab-solution.ts";

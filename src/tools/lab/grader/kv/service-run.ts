@@ -1,4 +1,4 @@
-import { messageOf } from "../../../../base/thrown.ts";
+import { messageOf } from "../../../../base/errors/thrown.ts";
 import { Failure } from "../failure.ts";
 import type { Sandbox } from "../sandbox.ts";
 import type { Loaded } from "../trial.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../../base/errors.ts";
+import { RaftError } from "../../../../base/errors/errors.ts";
 import { membersOf } from "../../../../raft/configurations.ts";
 import { type Batch, type Configuration, type ConfigurationEntry, configurationIn } from "../../../../raft/entry.ts";
 import type { PeerId } from "../../../../raft/message.ts";

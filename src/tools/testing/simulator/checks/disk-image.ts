@@ -1,4 +1,4 @@
-import { crc32 } from "../../../../base/crc32.ts";
+import { crc32 } from "../../../../base/bytes/crc32.ts";
 import type { Save } from "../../../../raft/effects.ts";
 import { type Configuration, type ConfigurationEntry, configurationIn, forEachEntry } from "../../../../raft/entry.ts";
 import type { PeerId } from "../../../../raft/message.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../../base/errors.ts";
+import { RaftError } from "../../../../base/errors/errors.ts";
 import type { Replica } from "../../../../cluster/replica/replica.ts";
 import type { Entry } from "../../../../machine/command-clock.ts";
 import { type Batch, EntryKind, EntryReader } from "../../../../raft/entry.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../../base/errors.ts";
+import { RaftError } from "../../../../base/errors/errors.ts";
 import type { Operation } from "../../history.ts";
 import { checkLinearizable, type Violation as Illegal } from "../../linearizability/check.ts";
 import { explain } from "../../linearizability/explain.ts";

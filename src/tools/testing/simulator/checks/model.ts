@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { headlineOf } from "../../../../base/thrown.ts";
+import { headlineOf } from "../../../../base/errors/thrown.ts";
 import { decode } from "../../../../machine/codec.ts";
 import type { Entry } from "../../../../machine/command-clock.ts";
 import { inspectShort } from "../../inspect-short.ts";

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { equalBytes } from "../../../../base/bytes.ts";
+import { equalBytes } from "../../../../base/bytes/bytes.ts";
 import { type Applied, answerQuery } from "../../../../machine/apply.ts";
 import { decode, decodeResults, encodeResults } from "../../../../machine/codec.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";

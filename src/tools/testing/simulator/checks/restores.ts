@@ -1,5 +1,5 @@
+import { messageOf, unlessThrown } from "../../../../base/errors/thrown.ts";
 import { agreeing } from "../../../../base/quantities.ts";
-import { messageOf, unlessThrown } from "../../../../base/thrown.ts";
 import { construct } from "../../../../machine/command-clock.ts";
 import { beginRestoration, restoreSnapshot } from "../../../../machine/contract/snapshots.ts";
 import { restoresGradually } from "../../../../machine/offers.ts";

@@ -1,9 +1,9 @@
 import { inspect, types } from "node:util";
 import { DefaultDeserializer } from "node:v8";
 import * as zlib from "node:zlib";
+import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { append } from "../../../../base/group.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { unlessThrown } from "../../../../base/thrown.ts";
 import { decode } from "../../../../machine/codec.ts";
 
 // The formats that snapshots are commonly written in. Each reader throws if the bytes are in another.

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { types } from "node:util";
-import { equalBytes } from "../../../../base/bytes.ts";
-import { crc32 } from "../../../../base/crc32.ts";
+import { equalBytes } from "../../../../base/bytes/bytes.ts";
+import { crc32 } from "../../../../base/bytes/crc32.ts";
 import { packTransient } from "../../../../machine/codec.ts";
 import { construct } from "../../../../machine/command-clock.ts";
 import { restoreSnapshot, takeSnapshot } from "../../../../machine/contract/snapshots.ts";

@@ -1,4 +1,4 @@
-import { printed } from "../../../../base/thrown.ts";
+import { printed } from "../../../../base/errors/thrown.ts";
 
 /** The names of the simulator's checks. docs/runtime/simulating.md describes what is checked. */
 export type CheckName =

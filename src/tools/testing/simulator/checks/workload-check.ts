@@ -1,4 +1,4 @@
-import { isInstance, messageOf } from "../../../../base/thrown.ts";
+import { isInstance, messageOf } from "../../../../base/errors/thrown.ts";
 import { inspectShort } from "../../inspect-short.ts";
 import { Pulse } from "../pulse.ts";
 import type { Workload } from "../workload.ts";

@@ -1,4 +1,4 @@
-import { RaftError } from "../../../../base/errors.ts";
+import { RaftError } from "../../../../base/errors/errors.ts";
 import { checkCode } from "../../../../cluster/replica/code-check.ts";
 import { checkVersions, type StoredVersions } from "../../../../cluster/replica/version-check.ts";
 import type { Declaration } from "../../../../machine/versions.ts";

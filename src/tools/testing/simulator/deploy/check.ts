@@ -1,4 +1,4 @@
-import { headlineOf } from "../../../../base/thrown.ts";
+import { headlineOf } from "../../../../base/errors/thrown.ts";
 import type { Applied } from "../../../../machine/apply.ts";
 import { type Entry, runAt, watchSteps } from "../../../../machine/command-clock.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";

@@ -1,4 +1,4 @@
-import type { RaftError } from "../../../../base/errors.ts";
+import type { RaftError } from "../../../../base/errors/errors.ts";
 import type { Entry } from "../../../../machine/command-clock.ts";
 import type { CallCounts } from "../call-counts.ts";
 import type { LoggedCommand } from "../checks/replay.ts";

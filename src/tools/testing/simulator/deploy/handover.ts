@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { headlineOf, isInstance } from "../../../../base/thrown.ts";
+import { headlineOf, isInstance } from "../../../../base/errors/thrown.ts";
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { Method } from "../../../../cluster/threads/machine-calls.ts";
 import { type Applied, applyCommand, applyEncoded } from "../../../../machine/apply.ts";

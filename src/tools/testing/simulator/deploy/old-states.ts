@@ -1,4 +1,4 @@
-import { messageOf } from "../../../../base/thrown.ts";
+import { messageOf } from "../../../../base/errors/thrown.ts";
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { applyCommand } from "../../../../machine/apply.ts";
 import { decode } from "../../../../machine/codec.ts";

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
-import { RaftError, type RaftErrorCode } from "../../../../base/errors.ts";
+import { RaftError, type RaftErrorCode } from "../../../../base/errors/errors.ts";
+import { headlineOf } from "../../../../base/errors/thrown.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { headlineOf } from "../../../../base/thrown.ts";
 import type { QueryOptions } from "../../../../cluster/client/call-options.ts";
 import type { Catalog } from "../../../../services/object/classes/catalog.ts";
 import { describe } from "../../../../services/object/classes/catalog.ts";

@@ -16,7 +16,7 @@ import {
   STAGE,
   type Version,
 } from "../../../../services/object/store/protocol.ts";
-import { nextDue, type StoredTimer } from "../../../../services/object/store/timers.ts";
+import { nextDue, type StoredTimer } from "../../../../services/object/store/work/timers.ts";
 import { TaskModel } from "./task-model.ts";
 
 /** The object store of the full replay. It sees each commit before any executor does. */

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { RaftError } from "../../../../base/errors.ts";
+import { RaftError } from "../../../../base/errors/errors.ts";
 import { isObject } from "../../../../base/is-object.ts";
 import { construct, whileLoading } from "../../../../machine/command-clock.ts";
 import { importDefault, type MachineSpec } from "../../../../machine/load.ts";

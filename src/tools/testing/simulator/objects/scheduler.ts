@@ -1,4 +1,4 @@
-import type { Clock } from "../../../../base/clock.ts";
+import type { Clock } from "../../../../base/time/clock.ts";
 import { nextIteration, queueMicrotask } from "../../../../timers.ts";
 import { Draw } from "../draw.ts";
 import { BEGIN_MS } from "../sim-clock.ts";

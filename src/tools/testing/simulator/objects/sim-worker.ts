@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import type { RaftError } from "../../../../base/errors.ts";
+import type { RaftError } from "../../../../base/errors/errors.ts";
 import type { Proposed, QueryOptions } from "../../../../cluster/client/call-options.ts";
 import type { Session } from "../../../../cluster/client/session.ts";
 import type { TaskTaker } from "../../../../services/object/executor/direct-leases.ts";

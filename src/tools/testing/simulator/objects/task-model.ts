@@ -11,7 +11,7 @@ import {
   TASK,
   type Task,
 } from "../../../../services/object/store/protocol.ts";
-import { callbacksOf } from "../../../../services/object/store/tasks.ts";
+import { callbacksOf } from "../../../../services/object/store/work/tasks.ts";
 import { expectThat } from "../checks/violation.ts";
 
 /** The expected state of a task. */

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../../../base/is-object.ts";
-import { timeOfText } from "../../../../base/parse-time.ts";
+import { timeOfText } from "../../../../base/time/parse-time.ts";
 
 // The times at which a machine may change its behaviour. All are in milliseconds since 1970.
 

@@ -1,4 +1,4 @@
-import { messageOf } from "../../../../base/thrown.ts";
+import { messageOf } from "../../../../base/errors/thrown.ts";
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { restoresGradually } from "../../../../machine/offers.ts";
 import { Sessions } from "../../../../machine/sessions.ts";

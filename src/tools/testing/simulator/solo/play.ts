@@ -1,5 +1,5 @@
-import { crc32 } from "../../../../base/crc32.ts";
-import { unlessThrown } from "../../../../base/thrown.ts";
+import { crc32 } from "../../../../base/bytes/crc32.ts";
+import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../../machine/apply.ts";
 import { decode, encode } from "../../../../machine/codec.ts";
 import { type CallCounts, countCall, emptyResult, noCalls } from "../call-counts.ts";

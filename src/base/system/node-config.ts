@@ -1,0 +1,44 @@
+import { readFileSync } from "node:fs";
+import { decodeText } from "../bytes/decode-text.ts";
+
+// Node's configuration file. Node.js applies its flags without listing them in `process.execArgv`, and a thread with
+// flags of its own gets none of them, so flotilla reads the file again.
+
+const FLAG = /^--(?:experimental-(?:default-)?)?config-file(?:=(.*))?$/s;
+
+/** The path of the configuration file that these flags name, if any. */
+export function configFileOf(execArgv: readonly string[]): string | undefined {
+  const at = execArgv.findIndex((word) => FLAG.test(word));
+  const flag = execArgv[at];
+  if (flag === undefined) return undefined;
+  const next = execArgv[at + 1];
+  return FLAG.exec(flag)?.[1] ?? (next === undefined || next.startsWith("-") ? "node.config.json" : next);
+}
+
+type Options = Readonly<Record<string, unknown>>;
+
+interface Config {
+  readonly nodeOptions?: Options;
+  readonly permission?: Options;
+  readonly configs?: readonly { readonly nodeVersion: number; readonly config: Config }[];
+}
+
+/**
+ * The flags that a configuration file gives, as on the command line.
+ * @param major the version of Node.js. Version 22 ignores everything but `nodeOptions`, and options that are `false`.
+ * @param isRestricted whether the permission model is on. The section `permission` turns it on, where Node.js knows it.
+ * @throws if the file cannot be read or parsed.
+ */
+export function flagsInConfig(path: string, major: number, isRestricted: boolean): string[] {
+  const file: Config = JSON.parse(decodeText(readFileSync(path)));
+  const isComplete = major >= 24;
+  const ofVersion = isComplete ? file.configs?.find(({ nodeVersion }) => nodeVersion === major)?.config : undefined;
+  const { nodeOptions, permission } = ofVersion ?? file;
+  const permissions = isComplete && isRestricted && permission && { permission: true, ...permission };
+  return [nodeOptions, permissions].flatMap((options) =>
+    Object.entries(options || {}).flatMap(([name, value]) => {
+      if (value === false) return isComplete ? [`--no-${name}`] : [];
+      return value === true ? [`--${name}`] : [value].flat().map((item) => `--${name}=${item}`);
+    }),
+  );
+}

@@ -1,0 +1,131 @@
+import { errorTagOf } from "../../../base/errors/error-data.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
+import { withAdvice } from "../../../cluster/directory/advice.ts";
+import { type Admission, checkVersions } from "../../../cluster/replica/version-check.ts";
+import type { LogAhead } from "../../../cluster/replica/version-tracker.ts";
+import { drawSecret } from "../../../machine/secret.ts";
+import {
+  type Declaration,
+  formatVersionMark,
+  lastCommandIn,
+  markIn,
+  VersionScanner,
+} from "../../../machine/versions.ts";
+import { type Batch, EntryKind, packEntries } from "../../../raft/entry.ts";
+import type { Guard, Manifest } from "../layout.ts";
+
+/*
+ * The versions of a user's state machine in the log of a prefix; see machine/versions.ts.
+ *
+ * A host puts a version mark before its commands, in the same put, unless the mark in force has its version and
+ * its hash. Earlier builds have stored logs without marks, and manifests without the version in force. The commands
+ * after such a manifest are unrecorded up to the next mark, and the guard tells their version.
+ */
+
+const ON_ETCD =
+  "On etcd, the stop() of the last host takes the place of snapshot(), once its version has accepted a command";
+
+/** The version of the unrecorded commands after the snapshot of a generation. Undefined if the guard has no code yet. */
+export function unrecordedVersion({ code, unrecorded }: Guard, generation = 0): number | undefined {
+  if (unrecorded?.generation === generation) return unrecorded.version;
+  return code === null ? undefined : Number(code.version) || 0;
+}
+
+/**
+ * Checks that a state machine may start from a snapshot and the log after it.
+ * @throws RaftError as `checkVersions` does.
+ */
+export function checkLog(
+  machine: Declaration,
+  guard: Guard,
+  manifest: Manifest | undefined,
+  log: readonly Batch[],
+): Admission {
+  const known = unrecordedVersion(guard, manifest?.generation);
+  const runs = [...log.reduce((scanner, batch) => scanner.add(batch), new VersionScanner()).runs];
+  // This stands for the mark that the next command will follow.
+  const index = Number.MAX_SAFE_INTEGER;
+  if (known !== undefined) runs.push({ index, mark: { version: machine.version, previous: known }, lastCommand: 0 });
+  try {
+    const { previous, warning } = checkVersions(machine, [{ name: "the prefix in etcd", state: manifest, runs }]);
+    return { previous: known ?? previous, warning: warning && onEtcd(warning) };
+  } catch (error) {
+    throw onEtcd(error as RaftError);
+  }
+}
+
+function onEtcd(error: RaftError): RaftError {
+  return errorTagOf(error) === "needs-snapshot" ? withAdvice(error, ON_ETCD) : error;
+}
+
+/** What a replica needs to know of the versions in the log, and the mark that its host has to write. */
+export class LogVersions implements LogAhead {
+  readonly #machine: Declaration;
+  /** See {@link unrecordedVersion}. */
+  assumed = 0;
+  /** Whether a command of the state machine's own version was applied. */
+  hasOwnCommands = false;
+  /** The version of the next command. */
+  #inForce = 0;
+  /** The log as it was at the start, until that is applied. No later entry changes the meaning of an earlier one. */
+  #ahead: readonly Batch[] = [];
+  /** Whether the last mark or snapshot has the state machine's version and hash. */
+  #isMarked = false;
+
+  constructor(machine: Declaration) {
+    this.#machine = machine;
+  }
+
+  /**
+   * The replica is about to apply the log after a snapshot.
+   * @returns a warning for the operator. @throws RaftError as {@link checkLog} does.
+   */
+  begin(guard: Guard, manifest: Manifest | undefined, log: readonly Batch[]): RaftError | undefined {
+    const { previous, warning } = checkLog(this.#machine, guard, manifest, log);
+    this.assumed = previous;
+    this.#ahead = log;
+    this.#inForce = manifest?.commandVersion ?? previous;
+    this.#isMarked = this.#isOwn(manifest?.commandVersion, manifest?.commandCode);
+    return warning;
+  }
+
+  /** The replica has applied that log. */
+  caughtUp(): void {
+    this.#ahead = [];
+  }
+
+  *from(index: number): Generator<Batch> {
+    for (const batch of this.#ahead) if (batch.lastIndex >= index) yield batch;
+  }
+
+  /** A batch was applied. */
+  seen(batch: Batch): void {
+    const mark = markIn(batch);
+    if (mark === undefined) {
+      this.hasOwnCommands ||= this.#inForce === this.#machine.version && lastCommandIn(batch) > 0;
+      return;
+    }
+    this.#inForce = mark === "unrecorded" ? this.assumed : mark.version;
+    this.#isMarked = mark !== "unrecorded" && this.#isOwn(mark.version, mark.code);
+  }
+
+  #isOwn(version: number | undefined, code: string | undefined): boolean {
+    return version === this.#machine.version && code === this.#machine.code;
+  }
+
+  /** A snapshot has replaced the commands that this host may have taken over. */
+  snapshotted(guard: Guard, { generation }: Manifest): void {
+    this.assumed = unrecordedVersion(guard, generation) ?? this.assumed;
+  }
+
+  /** The mark that must precede this host's next commands, unless the log has it. */
+  missingMark(): Uint8Array | undefined {
+    return this.#isMarked ? undefined : this.mark();
+  }
+
+  /** Packs a mark of the state machine, with a new secret. */
+  mark(): Uint8Array {
+    const data = formatVersionMark(this.#machine, this.assumed, drawSecret());
+    return packEntries(EntryKind.noop, [Buffer.from(data)]);
+  }
+}
