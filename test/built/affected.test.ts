@@ -61,7 +61,7 @@ test.each([
   ["src/cluster/client/alarm.ts", "actors client raft"],
   ["src/cluster/kv/map/cells.ts", "kv raft"],
   ["src/actors/peer/driver.ts", "actors peer raft"],
-  ["src/actors/app/supervisor.ts", "actors peer raft transport"],
+  ["src/actors/loose.ts", "actors peer raft transport"],
   ["src/index.ts", "raft readme"],
   ...OTHER_CHANGES,
 ])("with raft as the core, a change of [%s] selects the tests [%s]", (changed, expected) => {

@@ -66,7 +66,7 @@ describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
     try {
       await cp(join(project.folder, bundle), join(elsewhere, bundle));
       expect(await node(join(elsewhere, bundle))).toMatch(
-        /^ERR_BUNDLED: .* is not installed .*docs\/guides\/installing\.md/,
+        /^ERR_BUNDLED: .* is not installed .*docs\/runtime\/installing\.md/,
       );
       expect(await node(join(elsewhere, bundle), "attach")).toMatch(/^ERR_BUNDLED: /);
     } finally {
