@@ -121,6 +121,7 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
   test.each([
     ["module", "ts"],
     ["commonjs", "ts"],
+    ["module", "cts"],
     ["module", "js"],
   ])("in a project of type %s, a run in %s repeats whatever ran before it", async (type, extension) => {
     const { lab } = await project({
@@ -144,14 +145,15 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
         `)}`,
     });
     const args = ["--raft", `my raft.${extension}`, ELECTION, "--json"];
-    const many = await lab(...args, "--seed", "1", "--times", "12");
+    // This run compiles the files, and the last of the others finds them in the loader's cache.
     const one = await lab(...args, "--seed", "12");
+    const many = await lab(...args, "--seed", "1", "--times", "12");
     const [run] = JSON.parse(one.out)[0].runs;
     expect(JSON.parse(many.out)[0].runs.at(-1)).toEqual(run);
     expect(many.err).toContain("1 of 12 runs");
     expect(run.timeline.join()).toMatch(/AbortError@60\b.*refreshed@160\b/);
     expect(run.timeline.join()).not.toContain("cleared");
-    expect(run.command).toMatch(/--raft ['"]my raft\.[jt]s['"] /);
+    expect(run.command).toMatch(/--raft ['"]my raft\.c?[jt]s['"] /);
   });
 
   test("--times counts the seeds that fail, --trace shows each run, and --page draws the first failure", async () => {
