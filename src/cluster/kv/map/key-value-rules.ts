@@ -227,6 +227,7 @@ function scan(cells: Cells, range: KeyValueRange): KeyValuePage {
   for (const [name, value] of Object.entries({ prefix, from, to })) checkText("scan", name, value);
   const entries: KeyValueEntry[] = [];
   let bytes = 0;
+  // biome-ignore lint/complexity/useMathMinMax: these are strings, for which `Math.max` gives NaN.
   for (const cell of beginningWith(cells, from > prefix ? from : prefix, prefix)) {
     const { key } = cell;
     if (to !== undefined && key >= to) break;
