@@ -1,4 +1,3 @@
-import { AsyncLocalStorage } from "node:async_hooks";
 import Module, { createRequire, register } from "node:module";
 import { isObject } from "../../../base/is-object.ts";
 import { asModule } from "../../../cluster/threads/loader.ts";
@@ -14,11 +13,10 @@ import { placeOfSyntaxError } from "./syntax-error.ts";
 
 type Found = { readonly url: string };
 type Hook = (name: string, context: { parentURL?: string }, next: (name: string, context: object) => Found) => unknown;
-type CommonJsModule = NodeJS.Module & { _compile(...args: unknown[]): unknown };
 type Exports = { readonly [name: string]: unknown; readonly default?: unknown };
 
 const { registerHooks } = Module as { registerHooks?: (hooks: { resolve?: Hook; load?: Hook }) => unknown };
-const { cache, extensions } = createRequire(import.meta.url);
+const { cache } = createRequire(import.meta.url);
 let loads = 0;
 /** The files that this thread has loaded before. */
 const known = new Set<string>();
@@ -88,21 +86,11 @@ function hookResolution(): void {
 }
 
 /**
- * Runs the synchronous loaders that are registered so far outside the sandbox. When tsx misses its cache, it sets a timer
- * and forwards the compiler's output. Both would count as the solution's, and make two runs with one seed differ.
+ * Runs the synchronous loaders that are registered so far outside the sandbox. tsx sets a timer when it misses its cache,
+ * which would otherwise count as the solution's, and make two runs with one seed differ.
  */
 function keepLoadersOutside(): void {
   registerHooks?.({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
-  // tsx's handler for `.mjs` is not enumerable.
-  for (const extension of Object.getOwnPropertyNames(extensions)) {
-    const handler = extensions[extension];
-    extensions[extension] = (module, file) => {
-      // A handler for CommonJS also runs the module, by calling `_compile`. That must happen inside the sandbox.
-      const compiled = module as CommonJsModule;
-      compiled._compile = AsyncLocalStorage.bind(compiled._compile.bind(module));
-      return hosts.run(undefined, () => handler?.(module, file));
-    };
-  }
 }
 
 /** The loader's error, with its place and advice. */

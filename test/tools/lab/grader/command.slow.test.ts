@@ -156,6 +156,16 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     expect(run.command).toMatch(/--raft ['"]my raft\.c?[jt]s['"] /);
   });
 
+  test("the error of a required file names the line that required it", async () => {
+    const { lab } = await project({
+      "raft.cjs": `\nrequire("./broken.cjs");\n${solution("").replace("export default", "module.exports =")}`,
+      "broken.cjs": "null.x;",
+    });
+    const { code, err } = await lab("--raft", "raft.cjs", ELECTION);
+    expect(err).toMatch(/TypeError.*raft\.cjs:2:1/s);
+    expect(code).toBe(2);
+  });
+
   test("--times counts the seeds that fail, --trace shows each run, and --page draws the first failure", async () => {
     const text = solution("").replace("export default", "module.exports =");
     const { cwd, lab } = await project({ "raft.cjs": text });
