@@ -241,7 +241,9 @@ describe.each(["process", "disk"] as const)("one flipped bit in a store with dur
       await store.close();
     }
 
-    store = await reopen();
+    // A save that notices damage after its commit marks the store, which is then never opened again.
+    const isMarked = (error: unknown) => Object(error).code === "ERR_DIVERGED" && exam.refusals > 0;
+    store = await LmdbStore.open(options).catch((error) => (isMarked(error) ? undefined : exam.refused(error)));
     if (store === undefined) return exam;
     try {
       // The outcome of a save that has failed is unknown.
