@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { extentOf, parseExactJson } from "../../src/base/bytes/exact-json.ts";
 

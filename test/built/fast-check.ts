@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { inject } from "vitest";
 
 // Replaces fast-check in tests, which would otherwise seed itself from the clock. A setup file would do the same, but

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { outputWidth } from "../../src/cli/output.ts";
 import { alignRows, splitTable } from "../../src/tools/text/table.ts";

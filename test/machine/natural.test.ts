@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { ChannelRequest } from "../../src/cluster/client/protocol.ts";
 import { capture, decodeResults, encodeResults, pack } from "../../src/machine/codec.ts";

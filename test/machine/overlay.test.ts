@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { WriteBackSchedule } from "../../src/actors/peer/write-back-schedule.ts";
 import { blindDelete, defer, getStored, putDecoded, putText } from "../../src/machine/built-in-writer.ts";

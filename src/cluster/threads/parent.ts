@@ -1,4 +1,4 @@
-import { type MessagePort, receiveMessageOnPort, type TransferListItem } from "node:worker_threads";
+import { type MessagePort, receiveMessageOnPort, type Transferable } from "node:worker_threads";
 import { enclose, isOwn, onlyOwn } from "../../base/system/own-messages.ts";
 
 /** A thread's channel to the thread that has started it. It passes only flotilla's own messages. */
@@ -9,7 +9,7 @@ export class Parent {
     this.#port = port;
   }
 
-  send(message: unknown, transfer?: readonly TransferListItem[]): void {
+  send(message: unknown, transfer?: readonly Transferable[]): void {
     this.#port.postMessage(enclose(message), transfer);
   }
 

@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { type TransferListItem, Worker, type WorkerOptions } from "node:worker_threads";
+import { type Transferable, Worker, type WorkerOptions } from "node:worker_threads";
 import { unlessThrown } from "../../base/errors/thrown.ts";
 import { appFlags, onlyWith } from "../../base/system/app-flags.ts";
 import { heapLimits } from "../../base/system/memory-limit.ts";
@@ -25,7 +25,7 @@ type SpawnOptions = Omit<WorkerOptions, "resourceLimits"> & Pick<RunOptions, "im
 
 /** A worker that exchanges only flotilla's own messages with its thread, whose end of the channel is a `Parent`. */
 class OwnWorker extends Worker {
-  override postMessage(message: unknown, transfer?: readonly TransferListItem[]): void {
+  override postMessage(message: unknown, transfer?: readonly Transferable[]): void {
     super.postMessage(enclose(message), transfer);
   }
 

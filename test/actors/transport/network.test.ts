@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FaultTable } from "../../../src/actors/transport/faults.ts";
 import { Network } from "../../../src/actors/transport/network.ts";

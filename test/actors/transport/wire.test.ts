@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeFrames, encodeFrames, forEachFrame, isRequest } from "../../../src/actors/transport/wire.ts";
 import { InvariantError } from "../../../src/base/errors/errors.ts";

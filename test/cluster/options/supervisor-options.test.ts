@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RaftError } from "../../../src/base/errors/errors.ts";
 import { parseOptions } from "../../../src/cluster/options/supervisor-options.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Snapshotter } from "../../../src/cluster/replica/snapshotter.ts";
 import type { SnapshotInfo } from "../../../src/raft/snapshot-info.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, inject, onTestFinished, test, vi } from "vitest";
 import { dashboard } from "../../../src/services/dashboard/index.ts";
 import { CallRecord } from "../../../src/services/object/runner/history/call-record.ts";

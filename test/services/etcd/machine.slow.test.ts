@@ -1,5 +1,5 @@
 import { serialize } from "node:v8";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { EtcdCommand } from "../../../src/services/etcd/machine.ts";
 import { METHODS } from "../../../src/services/etcd/proto/messages.ts";

@@ -1,6 +1,6 @@
 import { cpSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { EMPTY_SAVE } from "../../../src/raft/effects.ts";
 import { plainEntries } from "../../../src/storage/conformance/subject.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { MachineChanges } from "../../../src/storage/buffer/machine-changes.ts";
 import { MemoryDisk } from "../../../src/storage/index.ts";

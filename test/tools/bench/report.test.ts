@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { flotilla } from "../../../src/cli/commands.ts";
 import type { BenchDocument, BenchResult, Figure } from "../../../src/tools/bench/harness/document.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { drawNemesis, type NemesisFault, type NemesisStep, runNemesis } from "../../../src/tools/testing/nemesis.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ChangeHistory } from "../../../../src/cluster/kv/map/change-history.ts";
 import { packRow } from "../../../../src/cluster/kv/map/key-value-row.ts";

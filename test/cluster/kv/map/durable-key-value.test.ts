@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import DurableKeyValueMap from "../../../../src/cluster/kv/map/durable-key-value.ts";
 import type { KeyValueCommand } from "../../../../src/cluster/kv/map/key-value-types.ts";

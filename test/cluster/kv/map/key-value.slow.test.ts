@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { KeyValueMap, type KeyValueMapOptions } from "../../../../src/cluster/kv/map/key-value.ts";
 import type {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { emptyPut, readPut } from "../../../../src/cluster/kv/map/encoded-put.ts";
 import { KeyValueMap } from "../../../../src/cluster/kv/map/key-value.ts";

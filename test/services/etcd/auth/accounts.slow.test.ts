@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { FairQueue } from "../../../../src/services/etcd/auth/fair-queue.ts";
 import { Passwords } from "../../../../src/services/etcd/auth/passwords.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fromJson } from "../../../../src/services/etcd/gateway/json-in.ts";
 import { toJson } from "../../../../src/services/etcd/gateway/json-out.ts";

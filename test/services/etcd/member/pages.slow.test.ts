@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { EtcdResult } from "../../../../src/services/etcd/machine.ts";
 import { Holds } from "../../../../src/services/etcd/member/holds.ts";

@@ -1,6 +1,6 @@
 import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Fields, MessageName } from "../../../../src/services/etcd/proto/messages.ts";
 import { decode, encode } from "../../../../src/services/etcd/proto/protobuf.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Fields, Message } from "../../../../src/services/etcd/proto/messages.ts";
 import { decode, encode } from "../../../../src/services/etcd/proto/protobuf.ts";

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientSessionOptions, connect } from "node:http2";
 import { type AddressInfo, connect as connectSocket, createServer, type Server } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { limitsOf } from "../../../../src/services/etcd/limits.ts";
 import { type Account, Budget } from "../../../../src/services/etcd/transport/budget.ts";

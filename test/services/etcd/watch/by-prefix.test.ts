@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { isWithin, type KeyRange } from "../../../../src/services/etcd/store/key-index.ts";
 import { ByPrefix } from "../../../../src/services/etcd/watch/by-prefix.ts";

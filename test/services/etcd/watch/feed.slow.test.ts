@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import type { Session } from "../../../../src/cluster/client/session.ts";
 import type { EtcdQuery } from "../../../../src/services/etcd/machine.ts";

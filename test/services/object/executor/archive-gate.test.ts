@@ -1,5 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type ArchiveRequest, waitArchived } from "../../../../src/cluster/client/archived.ts";
 import { emit, enqueue, schedule, type TaskContext, type WorkOptions } from "../../../../src/index.ts";

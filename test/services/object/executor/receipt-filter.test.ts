@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { hashOf } from "../../../../src/services/object/common/ids.ts";

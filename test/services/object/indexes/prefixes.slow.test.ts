@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { KvClient } from "../../../../src/cluster/kv/client.ts";
 import { durableKeyValueMap } from "../../../../src/cluster/kv/map/durable-key-value.ts";

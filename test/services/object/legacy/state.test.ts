@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { Changes } from "../../../../src/services/object/legacy/changes.ts";
 import { TrackedMap, TrackedSet } from "../../../../src/services/object/legacy/collections.ts";

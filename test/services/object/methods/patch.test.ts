@@ -1,6 +1,6 @@
 import assert from "node:assert";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { invertChanges, type PatchChange } from "../../../../src/index.ts";
 import { openInMemory } from "../../../../src/tools/testing/index.ts";

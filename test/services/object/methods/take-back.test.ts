@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, inject, onTestFinished, test } from "vitest";
 import { type FieldChange, invertChanges, type PatchChange } from "../../../../src/index.ts";
 import { openInMemory } from "../../../../src/tools/testing/index.ts";

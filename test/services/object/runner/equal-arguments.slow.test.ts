@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hasSameArguments, idempotencyOf, receiptOf } from "../../../../src/services/object/runner/idempotency.ts";
 import { Classes } from "../../../../src/services/object/values/classes.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { deleteObject, find, objectOf } from "../../../../src/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";

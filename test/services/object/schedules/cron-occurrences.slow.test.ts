@@ -1,6 +1,6 @@
 import { CronExpressionParser } from "cron-parser";
 import { Cron } from "croner";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { IANAZone } from "luxon";
 import { expect, test } from "vitest";
 import { nextOccurrence } from "../../../../src/services/object/schedules/cron.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { objectOf } from "../../../../src/index.ts";
 import { ABSENT, COMMIT, ROWS } from "../../../../src/services/object/store/protocol.ts";

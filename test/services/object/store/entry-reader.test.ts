@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeValue, textInKey, valueInKey } from "../../../../src/services/object/classes/index-key.ts";
 import type { RangeOptions } from "../../../../src/services/object/classes/index-types.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, inject, test } from "vitest";
 import type { IndexValue } from "../../../../src/services/object/classes/index-types.ts";
 import { groupAll, planGroups } from "../../../../src/services/object/indexes/groups.ts";

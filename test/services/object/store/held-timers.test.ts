@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, inject, test } from "vitest";
 import { queueObject } from "../../../../src/services/object/common/object-names.ts";
 import { HELD_INDEX, TIMER_PREFIX } from "../../../../src/services/object/store/keys.ts";

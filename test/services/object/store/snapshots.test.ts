@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { blindDelete, defer, insert, putText } from "../../../../src/machine/built-in-writer.ts";
 import { Overlay } from "../../../../src/machine/overlay.ts";

@@ -1,5 +1,5 @@
 import { tracingChannel } from "node:diagnostics_channel";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import {
   cancelTask,

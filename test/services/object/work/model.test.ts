@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { TaskFilter, TimerFilter } from "../../../../src/index.ts";
 import { openInMemory } from "../../../../src/tools/testing/index.ts";
