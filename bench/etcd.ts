@@ -98,8 +98,7 @@ async function watchedPuts({ url, seconds, warmUp }: Setting, key: string, signa
       for (let at = 0; at < WATCHERS / WATCH_STREAMS; at++) await stream.next();
     }
     const receive = async (stream: (typeof streams)[number]) => {
-      for (let events = 0; events < WATCHERS / WATCH_STREAMS; )
-        events += ((await stream.next()) as Reply).events.length;
+      for (let events = 0; events < WATCHERS / WATCH_STREAMS;) events += ((await stream.next()) as Reply).events.length;
     };
     const put = (count: number) => Promise.all([client.put(key, String(count)), ...streams.map(receive)]);
     const { latencies } = await strictLoop(put, { outstanding: 1, seconds, warmUp, signal });

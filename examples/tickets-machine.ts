@@ -2,8 +2,7 @@ import type { StateMachine } from "flotilla";
 import type { Workload } from "flotilla/testing";
 
 export type Command =
-  | { readonly op: "open"; readonly title: string }
-  | { readonly op: "close"; readonly number: number };
+  { readonly op: "open"; readonly title: string } | { readonly op: "close"; readonly number: number };
 export type Query = { readonly number: number };
 
 /** Tickets, numbered from 1 in the order in which they are opened. It has a bug: it may issue a number twice. */

@@ -1,4 +1,3 @@
-import { deferred } from "../../src/base/time/deferred.ts";
 import { decode, encode } from "../../src/services/etcd/proto/protobuf.ts";
 import { Connection, type RawCall } from "../../test/services/etcd/differential/connection.ts";
 
@@ -38,7 +37,7 @@ export class Client {
   }
 
   watch(expectedEvents: number): WatchStream {
-    const [created, complete] = [deferred(), deferred()];
+    const [created, complete] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     let events = 0;
     const call = this.#connection.stream("Watch/Watch", (pieces) => {
       const counts = countFields(pieces);

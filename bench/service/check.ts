@@ -26,7 +26,7 @@ export async function checkService(service: Service): Promise<void> {
   for (const line of repeated) await twice((key) => service.add(id, line, key));
 
   const isPaid = async () => ((await service.view(id)) as { status: string }).status === "paid";
-  for (const end = Date.now() + MAX_CHARGE_MS; !(await isPaid()) && Date.now() < end; ) await sleep(10);
+  for (const end = Date.now() + MAX_CHARGE_MS; !(await isPaid()) && Date.now() < end;) await sleep(10);
 
   const added = [...concurrent, ...repeated];
   const total = totalOf([...placed, ...added]);

@@ -1,4 +1,3 @@
-import { deferred } from "../../src/base/time/deferred.ts";
 import { cpuSecondsOf, timed } from "../../src/tools/bench/harness/meter.ts";
 import { anonymousMb } from "../helpers/memory.ts";
 import { serveSubject } from "../helpers/subject.ts";
@@ -26,7 +25,7 @@ async function openSubject({ series, path, directory }: Setup) {
   };
   const run = async (tasks: number) => {
     let left = tasks;
-    const handled = deferred();
+    const handled = Promise.withResolvers<void>();
     const stop = await queue.work(async () => {
       if (--left === 0) handled.resolve();
     });

@@ -23,7 +23,7 @@ export function* mergeChanges<Value, Stored extends { readonly key: string }>(
   let record: Stored | undefined;
   let changed: string | undefined;
   // Each side advances when the last step has taken its key, and both do at the start.
-  for (let key: string | undefined; ; ) {
+  for (let key: string | undefined; ;) {
     if (key === record?.key) record = records.next().value ?? undefined;
     if (key === changed || changes.isLive) changed = firstKeyIn(changes.keys(), { from, to, reverse });
     if (record !== undefined && (changed === undefined || (reverse ? record.key > changed : record.key < changed))) {

@@ -15,8 +15,7 @@ export interface Thrown {
 
 /** The outcome of a command or query: its result, or the error that it threw. */
 export type Applied =
-  | { readonly result: unknown; readonly threw: undefined }
-  | { readonly result: undefined; readonly threw: Thrown };
+  { readonly result: unknown; readonly threw: undefined } | { readonly result: undefined; readonly threw: Thrown };
 
 /** Longer messages and stacks are truncated to this many characters. */
 export const MAX_TEXT_LENGTH = 8_192;

@@ -68,7 +68,7 @@ export function pieceAt(onDisk: OnDiskState, { from, count, sessions }: ContentC
 
 /** Encodes the whole content lazily. @throws what `onDisk` throws. */
 export function* contentOf(onDisk: OnDiskState): Generator<Uint8Array> {
-  for (let place: ContentCursor | undefined = START; place !== undefined; ) {
+  for (let place: ContentCursor | undefined = START; place !== undefined;) {
     const { bytes, next }: Piece = pieceAt(onDisk, place);
     yield bytes;
     place = next;

@@ -23,7 +23,7 @@ export function expendableIn(kind: StateMachineKind): IsExpendable | undefined {
 
 /** Whether all entries of a batch are expendable. It stops at the first that is not. */
 export function isAllExpendable(batch: Batch, isExpendable: IsExpendable): boolean {
-  for (const entries = new EntryReader(batch, 0); entries.next(); ) if (!isExpendable(entries)) return false;
+  for (const entries = new EntryReader(batch, 0); entries.next();) if (!isExpendable(entries)) return false;
   return true;
 }
 

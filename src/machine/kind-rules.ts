@@ -94,7 +94,7 @@ function isEtcdRequest(command: unknown): boolean {
 
 /** Decodes the commands of a batch lazily, beginning with the entry `from`. */
 export function* commandsOf(batch: Batch, from = batch.firstIndex): Generator<unknown> {
-  for (const entries = new EntryReader(batch, from); entries.next(); ) {
+  for (const entries = new EntryReader(batch, from); entries.next();) {
     const { kind, bytes, end } = entries;
     const start = entries.start + (kind === EntryKind.sessionCommand ? SESSION_HEADER_BYTES : 0);
     const isCommand = kind === EntryKind.command || kind === EntryKind.sessionCommand;

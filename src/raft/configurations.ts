@@ -65,7 +65,7 @@ export class Configurations {
 /** Reads the log after `index` for its configurations. */
 export function scanConfigurations(log: Log, index: number): ConfigurationEntry[] {
   const found: ConfigurationEntry[] = [];
-  for (let next = index + 1; next <= log.lastIndex; ) {
+  for (let next = index + 1; next <= log.lastIndex;) {
     for (const batch of log.read(next, log.lastIndex, SCAN_BYTES)) {
       const entry = configurationIn(batch);
       if (entry !== undefined) found.push(entry);

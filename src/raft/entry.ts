@@ -354,7 +354,7 @@ export function parseConfiguration(data: Uint8Array): Configuration {
  * @param read returns at least one batch, beginning with the one that contains the entry.
  */
 export function* readLog(read: (from: number) => readonly Batch[], from: number, to: number): Generator<Batch> {
-  for (let next = from; next <= to; ) {
+  for (let next = from; next <= to;) {
     for (const batch of read(next)) {
       if (next > to) return;
       yield batch;

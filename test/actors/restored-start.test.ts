@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { awaitRestoredLog, type StartingCluster } from "../../src/actors/app/restored-start.ts";
 import { type Clock, NODE_CLOCK } from "../../src/base/time/clock.ts";
-import { deferred } from "../../src/base/time/deferred.ts";
 
 type Status = ReturnType<StartingCluster["status"]>;
 type Scene = readonly Partial<Status>[];
@@ -54,7 +53,7 @@ async function play(sceneAt: (ms: number) => Scene, script: Script = {}) {
   const lines: string[] = [];
   const unexpected = (message: string) => expect.unreachable(message);
   const logger = { info: (line: string) => lines.push(line), debug: unexpected, warn: unexpected, error: unexpected };
-  const started = deferred();
+  const started = Promise.withResolvers<void>();
   clock.after(upAt, () => (failure === undefined ? started.resolve() : started.reject(failure)));
   let outcome: { error?: unknown } | undefined;
   awaitRestoredLog(started.promise, cluster, { logger, restart, stuckMs: STUCK_MS }, clock).then(

@@ -87,7 +87,7 @@ it("delivers every message intact from one thread to another", async () => {
     failure = error;
   });
   const from = new RingReader(memory, 0, ringBytes, new Uint8Array(4));
-  for (let number = 0; number < 5_000; ) {
+  for (let number = 0; number < 5_000;) {
     const body = from.read();
     if (body === undefined) {
       if (failure !== undefined) throw failure;

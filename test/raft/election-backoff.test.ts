@@ -23,7 +23,7 @@ function leader(): Peer {
 
 /** Runs a leader's timers on time. The followers in `answering` reply at once. */
 function lead(peer: Peer, ms: number, ...answering: string[]): void {
-  for (const until = peer.now + ms; peer.now < until && peer.raft.role === "leader"; ) {
+  for (const until = peer.now + ms; peer.now < until && peer.raft.role === "leader";) {
     const sent = peer.wake();
     for (const id of answering) for (const request of appends(sent, id)) peer.receive(id, success(request));
   }
@@ -152,7 +152,7 @@ describe("a lengthened timeout", () => {
     lead(peer, 2 * MAX, "b");
     expect(installs(peer.takeSnapshot(), "c")).not.toEqual([]);
     const resentAt: number[] = [];
-    for (const until = peer.now + 10 * MAX; peer.now < until; ) {
+    for (const until = peer.now + 10 * MAX; peer.now < until;) {
       const sent = peer.wake();
       for (const request of appends(sent, "c")) sent.push(...peer.receive("c", rejection(request, 2)));
       if (installs(sent, "c").length > 0) resentAt.push(peer.now);

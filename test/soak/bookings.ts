@@ -208,7 +208,7 @@ async function audit(
   const tickets: string[] = [];
   let emitted = 0;
   assert.deepEqual(await all(app.failedTimers()), [], "timers have failed");
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const { ids, next } = await app.Show.list({ after });
     for (const id of ids) {
       await until(async () => (await all(app.Show.timers(id))).length === 0, `the timers of ${id}`);
@@ -265,7 +265,7 @@ async function auditOrders(app: Objects<BookingClasses>, { ordered }: Told, prov
   await provider.stop();
 
   const stored = new Set<string>();
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const { ids, next } = await app.Order.list({ after });
     for (const id of ids) stored.add(id);
     after = next;

@@ -5,7 +5,7 @@ import { strictOptions } from "../../base/options/option-names.ts";
 import { SIGNAL } from "../../base/options/option-types.ts";
 import { peerIdOf } from "../../base/options/peer-ref.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
-import type { Outcome } from "../../base/time/deferred.ts";
+import type { Outcome } from "../../base/time/outcome.ts";
 import { aborted } from "../../cluster/client/call-errors.ts";
 import type { Message, MessageType, PeerId } from "../../raft/message.ts";
 import type { FaultCall } from "../transport/faults.ts";

@@ -2,7 +2,6 @@ import { writeFile } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { RaftError } from "../../base/errors/errors.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { codeOf } from "../../storage/files/system-calls.ts";
 import { connectSocket } from "../../storage/lock/liveness-socket.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
@@ -111,7 +110,7 @@ function shakeHands(
     for (const message of early.splice(0)) onMessage(message);
   };
   const closed = new Promise<void>((resolve) => socket.once("close", () => resolve()));
-  const confirmed = deferred<boolean>();
+  const confirmed = Promise.withResolvers<boolean>();
   const requestSnapshotAtStop = () => {
     writeFrame(socket, { kind: "snapshot-at-stop" });
     return Promise.race([confirmed.promise, closed.then(() => false)]);

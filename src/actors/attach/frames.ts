@@ -134,7 +134,7 @@ class Input {
 
   /** Moves the next bytes into `target`. There must be enough. */
   fill<Target extends Uint8Array>(target: Target): Target {
-    for (let filled = 0; filled < target.length; ) {
+    for (let filled = 0; filled < target.length;) {
       const chunk = this.#chunks.peekFront() as Buffer;
       const copied = chunk.copy(target, filled, this.#offset);
       filled += copied;

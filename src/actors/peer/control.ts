@@ -1,4 +1,3 @@
-import { deferred } from "../../base/time/deferred.ts";
 import type { Parent } from "../../cluster/threads/parent.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
 import type { PeerControl } from "../shared/protocol.ts";
@@ -11,7 +10,7 @@ export type ControlMessage = Exclude<PeerControl, { kind: "enable-network" | "mi
  * messages arrive through the event loop.
  */
 export class Control {
-  readonly #started = deferred<number | undefined>();
+  readonly #started = Promise.withResolvers<number | undefined>();
   /** Resolves when the peer may send to other peers, with the `previous` of that message. */
   readonly started = this.#started.promise;
   minLogToCampaign: LogEnd | undefined;

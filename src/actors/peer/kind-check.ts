@@ -59,7 +59,7 @@ function otherWriters(store: KindStore, kinds: Kinds): Kinds {
 
 /** Decodes the commands of the log lazily. */
 function* commandsIn(store: KindStore): Generator<unknown> {
-  for (let next = store.state.firstIndex; next <= store.state.lastIndex; ) {
+  for (let next = store.state.firstIndex; next <= store.state.lastIndex;) {
     for (const batch of store.read(next, LOG_BYTES)) {
       yield* commandsOf(batch, next);
       next = batch.lastIndex + 1;

@@ -109,7 +109,7 @@ function lastRuns(log: Raft["log"]): TermRun[] {
   const runs: TermRun[] = [];
   // The term of the last compacted entry is known too.
   const first = Math.max(1, log.firstIndex - 1);
-  for (let index = log.lastIndex; index >= first && runs.length < MAX_RUNS; ) {
+  for (let index = log.lastIndex; index >= first && runs.length < MAX_RUNS;) {
     const firstIndex = Math.max(first, log.firstIndexOfTermAt(index));
     runs.unshift({ firstIndex, term: log.termAt(index) ?? 0 });
     index = firstIndex - 1;

@@ -62,7 +62,7 @@ export class RecordFile implements RecordSink {
   flush(): void {
     if (this.#filled === 0) return;
     this.#orFailed(() => {
-      for (let at = 0; at < this.#filled; ) at += writeSync(this.#descriptor, this.#buffer, at, this.#filled - at);
+      for (let at = 0; at < this.#filled;) at += writeSync(this.#descriptor, this.#buffer, at, this.#filled - at);
     });
     this.#filled = 0;
   }
@@ -124,7 +124,7 @@ export function readRecord(path: string): RaftRecord | undefined {
   const view = new DataView(bytes.buffer);
   const unpackr = new Unpackr({ ...FORMAT });
   const frames: unknown[] = [];
-  for (let at = 0; at + LENGTH_BYTES <= bytes.byteLength; ) {
+  for (let at = 0; at + LENGTH_BYTES <= bytes.byteLength;) {
     const end = at + LENGTH_BYTES + view.getUint32(at, true);
     if (end > bytes.byteLength) break;
     try {

@@ -40,7 +40,7 @@ export class ArchiveCell {
 
   #raise(word: number, value: number): void {
     const index = BigInt(value);
-    for (let seen = Atomics.load(this.#words, word); seen < index; ) {
+    for (let seen = Atomics.load(this.#words, word); seen < index;) {
       seen = Atomics.compareExchange(this.#words, word, seen, index);
     }
   }

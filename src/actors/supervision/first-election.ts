@@ -1,4 +1,3 @@
-import { deferred } from "../../base/time/deferred.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import { compareLogs, type LogEnd } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -37,7 +36,7 @@ const UNREACHABLE: LogEnd = { lastTerm: Number.MAX_SAFE_INTEGER, lastIndex: 0 };
 
 /** Lets the most up-to-date log win the first election after a start. */
 export class FirstElection {
-  readonly #ready = deferred();
+  readonly #ready = Promise.withResolvers<void>();
   /** Resolves once every store has opened or failed. */
   readonly ready = this.#ready.promise;
   readonly #awaited: Set<PeerId>;

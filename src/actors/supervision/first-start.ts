@@ -1,5 +1,4 @@
 import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { salvageAdvice } from "../../cluster/directory/advice.ts";
 import { describeAbsences } from "../../cluster/directory/copies.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
@@ -23,7 +22,7 @@ type Outwait = (peers: () => readonly PeerId[]) => Promise<void>;
  * limit. This class therefore counts all crashes until the peer is up.
  */
 export class FirstStart {
-  readonly #outcome = deferred();
+  readonly #outcome = Promise.withResolvers<void>();
   /** Resolves once a majority of the voters is up. Rejects with the error of a failed peer once that has become impossible. */
   readonly settled = this.#outcome.promise;
   readonly #peers: readonly PeerId[];

@@ -49,9 +49,7 @@ export type WithoutThread =
   | { readonly kind: "failed"; readonly error: RaftError; readonly requested: boolean };
 
 export type LifecycleInput =
-  | { readonly kind: "spawn" | "crash" | "stop" }
-  | { readonly kind: "progress"; readonly phase: Phase }
-  | Exit;
+  { readonly kind: "spawn" | "crash" | "stop" } | { readonly kind: "progress"; readonly phase: Phase } | Exit;
 
 interface Exit {
   readonly kind: "exit";

@@ -1,6 +1,5 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { RaftError } from "../../base/errors/errors.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { withTimeout } from "../../base/time/with-timeout.ts";
 import { createChannelMemory } from "../../cluster/client/channel-ends.ts";
 import { SupervisedThread, type SupervisedThreadOptions } from "../../cluster/threads/supervised-thread.ts";
@@ -42,9 +41,9 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   /** The port that carries packets to and from other peers. */
   readonly rpc: MessagePort;
   /** Resolved when the peer is up, and rejected if its thread exits first. */
-  readonly up = deferred();
+  readonly up = Promise.withResolvers<void>();
   /** Resolved if the thread turns out to hang in native code, where it cannot be terminated. */
-  readonly wedged = deferred();
+  readonly wedged = Promise.withResolvers<void>();
   /** The maximum election timeout that the thread has last reported. */
   electionTimeoutMs: number | undefined;
   /** 0 until the store is open. */
@@ -55,7 +54,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
   #lastRequest = 0;
   #hasExited = false;
   /** Rejected if a call of the state machine keeps the terminated thread from exiting. */
-  readonly #hung = deferred<never>();
+  readonly #hung = Promise.withResolvers<never>();
   #isHung = false;
 
   constructor(options: PeerThreadOptions) {
@@ -112,7 +111,7 @@ export class PeerThread extends SupervisedThread<PeerEvent, PeerControl> {
     timeoutMs = Number.POSITIVE_INFINITY,
   ): Promise<PeerAnswers[Request["kind"]]> {
     if (this.#hasExited || this.#isHung) return otherwise;
-    const [id, answered] = [++this.#lastRequest, deferred<{ readonly answer: unknown } | undefined>()];
+    const [id, answered] = [++this.#lastRequest, Promise.withResolvers<{ readonly answer: unknown } | undefined>()];
     this.#requests.set(id, answered.resolve);
     this.send({ kind: "request", id, request });
     const event = await withTimeout(answered.promise, timeoutMs);

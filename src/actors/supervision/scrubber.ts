@@ -96,7 +96,7 @@ export class Scrubber {
     const { signal } = this.#abort;
     const compare = async () => {
       const isStarting = () => [...this.#options.peers().values()].some((peer) => peer.isStarting);
-      for (const until = performance.now() + FIRST_PASS_MS; isStarting() && performance.now() < until; ) {
+      for (const until = performance.now() + FIRST_PASS_MS; isStarting() && performance.now() < until;) {
         await delay(STARTING_POLL_MS, undefined, { signal });
       }
       await this.#enqueue(() => this.#checkStates());

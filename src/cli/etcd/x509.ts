@@ -113,7 +113,7 @@ function childrenOf(sequence: Element | undefined): Element[] {
 /** Splits consecutive DER values. */
 function elementsOf(bytes: Buffer): Element[] {
   const elements: Element[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     // A length above 127 is preceded by the number of its bytes.
     const first = bytes[at + 1] ?? 0;
     const start = at + 2 + (first < 0x80 ? 0 : first - 0x80);

@@ -15,8 +15,7 @@ export interface Request {
 
 /** The outcomes of each test, or an error. `file` is set for a `LoadError`. */
 export type Reply =
-  | { readonly runs: readonly Outcome[][] }
-  | { readonly message: string; readonly file: LoadError["file"] | undefined };
+  { readonly runs: readonly Outcome[][] } | { readonly message: string; readonly file: LoadError["file"] | undefined };
 
 const released = new AbortController();
 process.once("disconnect", () => released.abort());

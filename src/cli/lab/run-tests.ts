@@ -74,7 +74,7 @@ export async function runTests(files: Files, graded: readonly Graded[], options:
 
   const resumes = (json || jsonFile !== undefined) && !failFast;
   try {
-    for (let left = graded; left.length > 0; ) {
+    for (let left = graded; left.length > 0;) {
       const last = await runInOrder(left);
       left = last !== undefined && resumes ? left.filter(({ test }) => test.part > last.part) : [];
     }

@@ -38,7 +38,7 @@ export async function* showFailures(stored: StoredObjects, owner: string, total:
 async function groupsOf(stored: StoredObjects, filter: WorkFilter): Promise<Group[]> {
   const groups = new Map<string | undefined, Group>();
   const timeOf = ([, , { failedAt = 0 }]: KeyedTimer) => failedAt;
-  for (let from: string | undefined = ""; from !== undefined; ) {
+  for (let from: string | undefined = ""; from !== undefined;) {
     // Whether work has failed does not depend on the time.
     const page: TimerPage = await stored.ask({ ask: "list work", filter, from, now: 0, limit: MAX_PAGE });
     for (const work of page.timers) {

@@ -163,7 +163,7 @@ export async function* showObject(stored: StoredObjects, object: string, isJson:
 }
 
 async function* objectNames(stored: StoredObjects, prefix: string): AsyncGenerator<string[]> {
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const names: string[] = await stored.ask({ ask: "objects", prefix, after, limit: NAMES_PER_PAGE });
     if (names.length === 0) return;
     yield names;

@@ -36,7 +36,7 @@ export function notSent(url: string): RaftError {
 }
 
 async function hasNoCommandAfter(index: number, log: ArchivedLog): Promise<boolean> {
-  for (let lastIndex = index; lastIndex < log.committed; ) {
+  for (let lastIndex = index; lastIndex < log.committed;) {
     const batches = (await log.read(lastIndex + 1, PAGE_BYTES))?.batches ?? [];
     const last = batches.at(-1);
     if (last === undefined || batches.some((batch) => hasCommand(batch, log))) return false;
@@ -46,7 +46,7 @@ async function hasNoCommandAfter(index: number, log: ArchivedLog): Promise<boole
 }
 
 function hasCommand(batch: Batch, { isExpendable }: ArchivedLog): boolean {
-  for (const entries = new EntryReader(batch, 0); entries.next(); ) {
+  for (const entries = new EntryReader(batch, 0); entries.next();) {
     const isCommand = entries.kind === EntryKind.command || entries.kind === EntryKind.sessionCommand;
     if (isCommand && !isExpendable?.(entries)) return true;
   }

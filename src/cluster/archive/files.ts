@@ -205,7 +205,7 @@ export async function* readAhead<Item>(
   read: (number: number) => Promise<Item>,
 ): AsyncGenerator<Item> {
   const reads: Promise<Item>[] = [];
-  for (let next = first; next <= last || reads.length > 0; ) {
+  for (let next = first; next <= last || reads.length > 0;) {
     for (; next <= last && reads.length < ahead; next++) {
       const reading = read(next);
       // It is awaited in its turn, or not at all if the caller stops early.

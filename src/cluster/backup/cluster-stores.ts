@@ -79,7 +79,7 @@ export class ClusterStores {
   }
 
   async #choose(salvage: boolean): Promise<Choice> {
-    for (let attempt = 1; ; ) {
+    for (let attempt = 1; ;) {
       const cluster = await this.#find();
       const { identity } = cluster;
       const peers = storedPeersOf(cluster);

@@ -143,7 +143,7 @@ async function write(
   const time = new Date(wallNow()).toISOString();
   const reading = { signal, hung: stores.reader.hung };
   let lastFailure: string | undefined;
-  for (let attempt = 1; ; ) {
+  for (let attempt = 1; ;) {
     const choice = await stores.choose(salvage);
     const { best, currentTerm, identity, peers } = choice;
     const { cluster, former, began = identity.initial } = identity;

@@ -2,7 +2,6 @@ import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { strictOptions } from "../../base/options/option-names.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { clearTimeout, performance, setTimeout } from "../../timers.ts";
 import { aborted, late } from "./call-errors.ts";
 import { WAIT_NAMES } from "./call-options.ts";
@@ -61,7 +60,7 @@ export async function waitArchived(
 ): Promise<void> {
   if (signal?.aborted) throw aborted(signal);
   const deadline = performance.now() + timeoutMs;
-  const answer = deferred<ArchiveAnswer>();
+  const answer = Promise.withResolvers<ArchiveAnswer>();
   const over = new AbortController();
   const onAbort = () => answer.reject(aborted(signal as AbortSignal));
   whenAborted(signal, onAbort);

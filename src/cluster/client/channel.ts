@@ -3,7 +3,6 @@ import { fromErrorData } from "../../base/errors/error-data.ts";
 import type { RaftError } from "../../base/errors/errors.ts";
 import { withoutStack } from "../../base/errors/without-stack.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import type { Applied } from "../../machine/apply.ts";
 import { decodeResults } from "../../machine/codec.ts";
 import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, EntryKind, packRanges, rangeBytes } from "../../raft/entry.ts";
@@ -70,7 +69,7 @@ interface Batch {
 /** Batches the calls of one loop iteration for one incarnation of a peer, and matches its replies to them. */
 export class Channel {
   readonly peer: PeerId;
-  readonly #closed = deferred();
+  readonly #closed = Promise.withResolvers<void>();
   /** Resolves after {@link ChannelOwner.onClosed}. */
   readonly closed = this.#closed.promise;
   /** That of the latest reply `answers`. */

@@ -5,7 +5,6 @@ import { type OptionNames, strictOptions } from "../../base/options/option-names
 import { FUNCTION, numberIn, SIGNAL } from "../../base/options/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import { wholeOf } from "../../raft/entry.ts";
@@ -118,7 +117,7 @@ export class Client implements SessionHost {
   readonly #backend: Backend;
   #isForMap: boolean;
   readonly #logger: Logger | undefined;
-  readonly #closed = deferred<RaftError | undefined>();
+  readonly #closed = Promise.withResolvers<RaftError | undefined>();
   #stopped: Promise<void> | undefined;
 
   constructor(options: ClientOptions, backend: Backend) {

@@ -1,6 +1,5 @@
 import type { RaftError } from "../../base/errors/errors.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { aborted } from "./call-errors.ts";
 import type { Channel } from "./channel.ts";
@@ -16,7 +15,7 @@ export interface Leader<Route> {
 export class Leaders<Route extends Pick<Channel, "peer">> {
   /** The leader that the peer of each channel reports. */
   readonly #views = new Map<Route, { readonly term: number; readonly leader: PeerId | undefined }>();
-  readonly #waiters = new Set<ReturnType<typeof deferred<PeerId>>>();
+  readonly #waiters = new Set<PromiseWithResolvers<PeerId>>();
   #current: Leader<Route> | undefined;
   /** The latest term in which a leader was known. */
   #latestTerm = 0;
@@ -61,7 +60,7 @@ export class Leaders<Route extends Pick<Channel, "peer">> {
     if (this.#ended !== undefined) throw this.#ended;
     if (signal?.aborted) throw aborted(signal);
     if (this.#current !== undefined) return this.#current.peer;
-    const waiter = deferred<PeerId>();
+    const waiter = Promise.withResolvers<PeerId>();
     const onAbort = () => waiter.reject(aborted(signal as AbortSignal));
     whenAborted(signal, onAbort);
     this.#waiters.add(waiter);

@@ -3,7 +3,6 @@ import type { RaftError } from "../../base/errors/errors.ts";
 import { strictOptions } from "../../base/options/option-names.ts";
 import { FUNCTION } from "../../base/options/option-types.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, delay, performance, setTimeout, wallNow } from "../../timers.ts";
 import { aborted, causeOf, late } from "./call-errors.ts";
@@ -109,7 +108,7 @@ export class Purge {
     PURGE.check(options);
     const { timeoutMs = TIMEOUT_MS, signal, onProgress = () => {} } = options;
     if (signal?.aborted) throw aborted(signal);
-    const ended = deferred<Result>();
+    const ended = Promise.withResolvers<Result>();
     const purge = new Purge(context, ended.reject, (progress) => {
       context.inform(`purge: ${progress.message}`);
       Promise.resolve(onProgress(progress)).catch(ended.reject);

@@ -1,8 +1,8 @@
 import type { RaftError } from "../../base/errors/errors.ts";
 import { isEqual } from "../../base/is-equal.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
-import type { Outcome } from "../../base/time/deferred.ts";
 import { interruptible } from "../../base/time/interruptible.ts";
+import type { Outcome } from "../../base/time/outcome.ts";
 import { decode, pack } from "../../machine/codec.ts";
 import { type ByteRange, wholeOf } from "../../raft/entry.ts";
 import type { Call } from "./call.ts";

@@ -59,7 +59,7 @@ export class Answerer {
     const { replica, queries, now } = this.#options;
     const began = now();
     this.#prepare(began + PREPARE_MS_PER_ITERATION);
-    for (let waiting = queries.firstReady(replica.lastApplied); waiting !== undefined; ) {
+    for (let waiting = queries.firstReady(replica.lastApplied); waiting !== undefined;) {
       this.#answerSome(waiting);
       if (waiting.answered === waiting.batch.count) queries.done();
       if (now() >= began + budgetMs) return false;

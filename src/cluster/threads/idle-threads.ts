@@ -7,7 +7,6 @@ import {
   type WorkerOptions,
 } from "node:worker_threads";
 import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { withTimeout } from "../../base/time/with-timeout.ts";
 import type { RunReport, RunRequest } from "./serve-runs.ts";
 
@@ -97,7 +96,7 @@ class PooledRun extends EventEmitter implements ThreadLease {
   readonly threadId: number;
   readonly postMessage: ThreadLease["postMessage"];
   isTerminating = false;
-  readonly #ended = deferred();
+  readonly #ended = Promise.withResolvers<void>();
   readonly #receive = onlyOwn((message) => this.emit("message", message));
   #worker: Worker | undefined;
   #port: MessagePort | undefined;

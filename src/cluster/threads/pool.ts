@@ -86,7 +86,7 @@ export function startPool<Task, Result>(
 
 /** Counts polls instead of time, so that a suspended process does not seem stalled. */
 async function untilStalled(watch: TaskWatch, signal: AbortSignal): Promise<void> {
-  for (let polls = 0, seen = ""; ; ) {
+  for (let polls = 0, seen = ""; ;) {
     await delay(POLL_MS, undefined, { signal });
     const thread = watch.thread();
     const progress = watch.progress();

@@ -178,8 +178,7 @@ export class Restarter {
 
 /** What happens to a peer that has died. */
 type RestartDecision =
-  | { readonly action: "restart"; readonly delayMs: number }
-  | { readonly action: "give-up"; readonly error: RaftError };
+  { readonly action: "restart"; readonly delayMs: number } | { readonly action: "give-up"; readonly error: RaftError };
 
 /** After this many consecutive crashes in the same call, the state machine is considered the cause. */
 const MAX_DEATHS_IN_CALL = 3;

@@ -2,7 +2,6 @@ import type { MessagePort } from "node:worker_threads";
 import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { messageOf } from "../../base/errors/thrown.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { withTimeout } from "../../base/time/with-timeout.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
 import { clearTimeout, nextIteration, setTimeout } from "../../timers.ts";
@@ -86,14 +85,14 @@ export interface SupervisedThreadOptions<Message> extends Omit<RunOptions, "name
 export class SupervisedThread<Message extends object, Request> {
   /** Why the thread is exiting: what it reported or threw, or why it is being terminated. Undefined if unknown. */
   error: RaftError | undefined;
-  readonly #exited = deferred();
+  readonly #exited = Promise.withResolvers<void>();
   readonly exited: Promise<void> = this.#exited.promise;
   readonly #options: SupervisedThreadOptions<Message>;
   readonly #worker: ThreadLease;
   readonly #calls: MachineCalls;
   readonly #wording: Wording;
   /** Resolves when the thread has answered `stop`, has exited, or has run out of time to stop. */
-  readonly #stopped = deferred();
+  readonly #stopped = Promise.withResolvers<void>();
   #hasAnsweredStop = false;
   #hasExited = false;
   /** The call that the watchdog has found, until the termination for it begins. */

@@ -3,7 +3,6 @@ import { type ErrorData, errorData, fromErrorData } from "../../base/errors/erro
 import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
 import { Numbered } from "../../base/numbered.ts";
 import { appFlags } from "../../base/system/app-flags.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { blockedBy, type PurgeAnswer, type PurgeState } from "../../cluster/client/purge.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import { stopWarning } from "../../cluster/replica/stop-warning.ts";
@@ -48,7 +47,7 @@ export interface ReplicaRunnerOptions {
 
 /** Starts the thread of a host's replica, and restarts it when it dies. */
 export class ReplicaRunner {
-  readonly #up = deferred();
+  readonly #up = Promise.withResolvers<void>();
   readonly #options: ReplicaRunnerOptions;
   readonly #calls = createMachineCalls(1);
   readonly #preloads = new Preloads(appFlags().preloads);
@@ -68,7 +67,7 @@ export class ReplicaRunner {
   #seed = "";
   #isStopping = false;
   /** Resolves when the latest thread turns out to hang in native code. */
-  #wedged = deferred<RaftError>();
+  #wedged = Promise.withResolvers<RaftError>();
 
   constructor(options: ReplicaRunnerOptions) {
     this.#options = options;
@@ -160,7 +159,7 @@ export class ReplicaRunner {
     }
     this.#phase = "loading";
     this.#stallCause = undefined;
-    this.#wedged = deferred();
+    this.#wedged = Promise.withResolvers<RaftError>();
     this.#incarnation++;
     channel(port1);
   }

@@ -5,8 +5,7 @@ import { type BackupHeader, readBlocks } from "./backup-format.ts";
 
 /** What follows the header of a backup: first the bytes of the state, and then the log. */
 export type BackupPart =
-  | { readonly kind: "state"; readonly data: Uint8Array }
-  | { readonly kind: "log"; readonly batches: readonly Batch[] };
+  { readonly kind: "state"; readonly data: Uint8Array } | { readonly kind: "log"; readonly batches: readonly Batch[] };
 
 /** A backup whose header was read. */
 export interface OpenBackup {

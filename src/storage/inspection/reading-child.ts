@@ -5,7 +5,6 @@ import { removeTree } from "../../base/system/busy-files.ts";
 import { obstacleToFork } from "../../base/system/fork-obstacle.ts";
 import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
 import { wasTerminated } from "../../base/system/platform.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
 import { tellsOfShortage } from "../files/shortage.ts";
 import { HUNG_SECONDS, HungDisk } from "./hung-disk.ts";
@@ -65,7 +64,9 @@ export class ReadingChild {
   /** Runs a task, with the result and the errors of `readStore`. Afterwards the process has closed the store. */
   async read(task: ReadingTask, options: ReadingOptions): Promise<StoreReport> {
     const { signal } = options;
-    const { promise: ended, resolve: onEnd } = deferred<(ReadingEvent & { kind: "done" | "failed" }) | RaftError>();
+    const { promise: ended, resolve: onEnd } = Promise.withResolvers<
+      (ReadingEvent & { kind: "done" | "failed" }) | RaftError
+    >();
     let hasBegun = false;
     let report = EMPTY_REPORT;
     let reached = task.path;

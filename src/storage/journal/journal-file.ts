@@ -61,7 +61,7 @@ export class JournalFile {
       () => `the bytes ${from}..${to} are not whole blocks of the journal`,
     );
     if (!this.#writeDirect(journal.subarray(from, to), from))
-      for (let at = from; at < to; ) at += writeSync(this.#descriptor, journal, at, to - at, at);
+      for (let at = from; at < to;) at += writeSync(this.#descriptor, journal, at, to - at, at);
     fdatasyncSync(this.#descriptor);
   }
 

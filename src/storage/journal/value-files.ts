@@ -97,7 +97,7 @@ export function readPlace(path: string, { file, at, byteLength }: ValueLocation,
   const bytes = new Uint8Array(byteLength);
   const descriptor = opened ?? openValueFile(path, file);
   try {
-    for (let read = 0; read < byteLength; ) {
+    for (let read = 0; read < byteLength;) {
       const more = readSync(descriptor, bytes, read, byteLength - read, at + read);
       if (more === 0) throw corrupt(`the value file ${valueFile(path, file)} is truncated`);
       read += more;

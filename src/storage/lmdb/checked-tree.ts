@@ -264,7 +264,7 @@ export class CheckedTree {
 function search(page: Page, key: Buffer, parent: Position | undefined): Position {
   const skipped = page.isLeaf ? 0 : 1;
   let low = skipped;
-  for (let high = page.count - 1; low <= high; ) {
+  for (let high = page.count - 1; low <= high;) {
     const middle = (low + high) >> 1;
     const order = page.compare(middle, key);
     if (order === 0) return { page, index: middle, parent };

@@ -47,10 +47,10 @@ export async function flushDataFile(path: string): Promise<void> {
 /** Rewrites the whole file in place, so that all of its pages are dirty and get flushed. */
 async function rewrite(file: FileHandle): Promise<void> {
   const piece = new Uint8Array(READ_BYTES);
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const { bytesRead } = await file.read(piece, 0, READ_BYTES, at);
     if (bytesRead === 0) return;
-    for (let written = 0; written < bytesRead; ) {
+    for (let written = 0; written < bytesRead;) {
       written += (await file.write(piece, written, bytesRead - written, at + written)).bytesWritten;
     }
     at += bytesRead;

@@ -42,7 +42,7 @@ export function keyText(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (!hasSurrogate(buffer)) return buffer.toString("utf8");
   const units: number[] = [];
-  for (let at = 0; at < buffer.length; ) {
+  for (let at = 0; at < buffer.length;) {
     const [first = 0, second = 0, third = 0] = buffer.subarray(at, at + 3);
     if (first < 0x80) units.push(first);
     else if (first < 0xe0) units.push(((first & 0x1f) << 6) | (second & 0x3f));

@@ -1,7 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { messageOf } from "../../base/errors/thrown.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import { integer } from "../text/parsers.ts";
@@ -180,7 +179,7 @@ type Loss = Readonly<{ term: number; from: number; events: AsyncIterable<Cluster
 function nextCommit({ signal }: RunContext, cluster: AnyCluster, { term, from, events }: Loss, own?: OwnCalls) {
   const { supervisor, incidents } = cluster;
   const clock = clockOf(supervisor);
-  const { promise, resolve, reject } = deferred<Omit<Trial, "strikeMs">>();
+  const { promise, resolve, reject } = Promise.withResolvers<Omit<Trial, "strikeMs">>();
   const probing = new AbortController();
   // Every command listens to this signal.
   setMaxListeners(0, probing.signal);

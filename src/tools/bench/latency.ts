@@ -164,7 +164,7 @@ async function whileSnapshotting(cluster: AnyCluster, phase: () => Promise<Sampl
   let taken = 0;
   let failure: unknown;
   const takers = peers.map(async (peer) => {
-    for (let last = 0; !isOver; ) {
+    for (let last = 0; !isOver;) {
       const index = await peer.snapshot().catch((error: unknown) => {
         failure ??= error;
         return last;

@@ -1,6 +1,5 @@
 import type { ServerResponse } from "node:http";
 import type { Supervisor } from "../../actors/app/supervisor.ts";
-import { deferred } from "../../base/time/deferred.ts";
 import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
@@ -24,7 +23,7 @@ const MAX_UNSENT_BYTES = 1 << 20;
  * supervisor's latest events are kept.
  */
 export class LiveFeed {
-  readonly #watched = deferred();
+  readonly #watched = Promise.withResolvers<void>();
   /** Resolves when the first browser connects, or when the feed ends. */
   readonly watched = this.#watched.promise;
   /** Resolves when the supervisor has stopped or `end` was called. */

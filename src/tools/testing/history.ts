@@ -43,8 +43,7 @@ export interface Invocation {
 
 /** How a call ended. */
 export type Completion<Output> =
-  | { readonly outcome: "ok"; readonly output?: Output }
-  | { readonly outcome: "failed" | "unknown" };
+  { readonly outcome: "ok"; readonly output?: Output } | { readonly outcome: "failed" | "unknown" };
 
 /**
  * Records clients' calls and their results, for `checkLinearizable`. A call that is never completed has an unknown

@@ -19,7 +19,7 @@ async function share(directories: readonly string[]): Promise<SharedCluster> {
 test("starts that come at once, with the directories in any order, create one cluster and take it over in turn", async () => {
   const [a, b, c] = emptyDirectories();
   let all = await Promise.all([share([a, b, c]), share([c, b, a]), share([b, c, a])]);
-  for (let version = 0; all.length > 0; ) {
+  for (let version = 0; all.length > 0;) {
     for (const cluster of all) expect(await append(cluster)).toBe(++version);
     const owners = all.filter(({ supervisor }) => supervisor !== undefined);
     expect(owners).toHaveLength(1);

@@ -8,7 +8,6 @@ import { PeerStops } from "../../../src/actors/supervision/peer-stops.ts";
 import { firstRoster } from "../../../src/actors/transport/roster.ts";
 import { RaftError } from "../../../src/base/errors/errors.ts";
 import { NODE_CLOCK } from "../../../src/base/time/clock.ts";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { type Call, orders, stateAfter } from "../fixtures/call-orders.ts";
 
 interface ThreadOptions {
@@ -22,9 +21,9 @@ interface ThreadOptions {
 vi.mock("../../../src/timers.ts", async (original) => ({ ...(await original()), delay: () => tick() }));
 vi.mock("../../../src/actors/supervision/peer-thread.ts", () => ({
   PeerThread: class {
-    up = deferred();
-    wedged = deferred();
-    exit = deferred();
+    up = Promise.withResolvers<void>();
+    wedged = Promise.withResolvers<void>();
+    exit = Promise.withResolvers<void>();
     exited = this.exit.promise;
     rpc = { on() {} };
     cell = { watermark: {} };

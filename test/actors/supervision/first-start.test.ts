@@ -1,7 +1,6 @@
 import { expect, it } from "vitest";
 import { FirstStart } from "../../../src/actors/supervision/first-start.ts";
 import type { ErrorData } from "../../../src/base/errors/error-data.ts";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import type { EventData } from "../../../src/cluster/monitoring/cluster-event.ts";
 import type { RestartSettings } from "../../../src/cluster/threads/restarter.ts";
 import { raftError } from "../fixtures/cluster.ts";
@@ -115,7 +114,7 @@ it("needs a majority that is up even after a leader has confirmed the voters, an
 });
 
 it("after a migration, waits for the other peers that have not died, and then needs its majority still", async () => {
-  const waited = deferred();
+  const waited = Promise.withResolvers<void>();
   let awaited = (): readonly string[] => [];
   const start = new FirstStart([..."abcde"], RESTART, undefined, (others) => {
     awaited = others;

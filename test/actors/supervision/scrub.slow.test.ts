@@ -233,7 +233,7 @@ it.each([
     const session = supervisor.session();
     let count = 0;
     const propose = async (more: number) => {
-      for (const end = count + more; count < end; ) {
+      for (const end = count + more; count < end;) {
         const { result } = await session.propose(command(count++), { timeoutMs: 60_000 });
         if (command === objectCommand) expect(result).toBe(true);
       }
@@ -252,7 +252,7 @@ it.each([
       while (isScrubbing) await propose(1);
     })();
     // A peer that falls behind and installs another snapshot is skipped.
-    for (let report: ScrubReport | undefined; report?.findings.every(({ outcome }) => outcome === "sound") !== true; ) {
+    for (let report: ScrubReport | undefined; report?.findings.every(({ outcome }) => outcome === "sound") !== true;) {
       report = await supervisor.scrub();
       expect(report.isSound).toBe(true);
     }

@@ -3,7 +3,6 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { withLogs } from "../../../src/cli/demo/logs.ts";
 import { type RunOptions, run } from "../../../src/cli/demo/run.ts";
 import { STEPS } from "../../../src/cli/demo/script.ts";
@@ -75,7 +74,7 @@ describe("a run of the demo", { timeout: LONG_MS }, () => {
 
   test("ends its script at the user's first action, and does not fail for the disk faults of the page", async () => {
     const enough = new AbortController();
-    const [announced, isViewed] = [deferred<string>(), deferred()];
+    const [announced, isViewed] = [Promise.withResolvers<string>(), Promise.withResolvers<void>()];
     const view = listener(
       (text) => text.startsWith("The cluster is at") && announced.resolve(text.split(" ")[4] ?? ""),
     );

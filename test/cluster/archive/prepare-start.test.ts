@@ -3,7 +3,6 @@ import { access } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { RaftError } from "../../../src/base/errors/errors.ts";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { withTimeout } from "../../../src/base/time/with-timeout.ts";
 import { prepareStart } from "../../../src/cluster/archive/restoring/prepare-start.ts";
 import { restoreArchive } from "../../../src/cluster/archive/restoring/restore-archive.ts";
@@ -108,7 +107,7 @@ test("a restore whose signal is aborted already does not use the archive", async
 test("a backup that fails is reported, and leaves no base", async () => {
   const { path, remove } = temporaryFolder();
   onTestFinished(remove);
-  const [identity, url, reported] = [newIdentity(["a"]), join(path, "archive"), deferred<RaftError>()];
+  const [identity, url, reported] = [newIdentity(["a"]), join(path, "archive"), Promise.withResolvers<RaftError>()];
   writeIdentity(path, identity);
   const stored = async () => ({ identity, present: { [identity.cluster]: path } });
   const archiver = await openArchiver({

@@ -95,7 +95,7 @@ function setUp({ maxPendingBytes = 1 << 30, expireMs = 3_600_000, isHost = false
   restart();
 
   const run = (ms: number) => {
-    for (const until = queue.now + ms; queue.step(until); );
+    for (const until = queue.now + ms; queue.step(until););
   };
   const propose = (command: unknown, options: WaitOptions = {}) => {
     const call: { result?: unknown; error?: RaftError } = {};

@@ -1,6 +1,5 @@
 import { Session } from "node:inspector";
 import { expect, it, onTestFinished } from "vitest";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { isPausedInDebugger } from "../../../src/cluster/threads/debugger.ts";
 import { Supervisor } from "../../../src/index.ts";
 import { delay } from "../../../src/timers.ts";
@@ -18,9 +17,9 @@ async function attachDebugger() {
   const session = new Session();
   session.connect();
   onTestFinished(() => session.disconnect());
-  const attached = deferred<{ sessionId: string; title: string }>();
-  const enabled = deferred();
-  let paused = deferred();
+  const attached = Promise.withResolvers<{ sessionId: string; title: string }>();
+  const enabled = Promise.withResolvers<void>();
+  let paused = Promise.withResolvers<void>();
   session.on("NodeWorker.attachedToWorker", ({ params: { sessionId, workerInfo } }) => {
     if (workerInfo.title.endsWith("flotilla p1")) attached.resolve({ sessionId, title: workerInfo.title });
   });
@@ -39,7 +38,7 @@ async function attachDebugger() {
     threadId: Number(/\d+/.exec(title)?.[0]),
     whenPaused: () => paused.promise,
     resume() {
-      paused = deferred();
+      paused = Promise.withResolvers<void>();
       send("Debugger.resume");
     },
   };

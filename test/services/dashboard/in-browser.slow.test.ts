@@ -1,6 +1,5 @@
 import type { RequestListener } from "node:http";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import type { Dashboard } from "../../../src/services/dashboard/index.ts";
 import { useReusedThreads } from "../../built/thread.ts";
 import { Browser, CHROMIUM, type Tab } from "../../tools/page/browser.ts";
@@ -49,7 +48,7 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
   test("the page of a long action leads on when it ends", async () => {
     const { app } = await openClinic();
     await app.Patient.get("5").notify();
-    const end = deferred<number>();
+    const end = Promise.withResolvers<number>();
     const { url } = await withMethods(app, { cancelTasks: () => end.promise }).listen({ canWrite: true });
     const tab = await browser.open(`${url}cancel-tasks?queue=sms`);
     await tab.click(".primary");

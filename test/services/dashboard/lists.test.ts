@@ -130,7 +130,7 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
     for (const by of ["branch", "customer"]) {
       let page = await filter({ ...where("status", "not", "paid"), sum: "cents", by });
       expect(page.text).toMatch(/not complete.*Total of cents so far/s);
-      for (page = await page.click("Continue counting"); page.text.includes("continues by itself"); ) {
+      for (page = await page.click("Continue counting"); page.text.includes("continues by itself");) {
         const next = (await send(page.path)).headers.get("Refresh") ?? "";
         expect(next.length).toBeLessThan(3_000);
         page = await visit(send, next.replace("0; url=", ""));

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { PermanentError } from "../../../src/index.ts";
 import { openClinic, senderOf, visit, withMethods } from "./visitor.ts";
 
@@ -109,7 +108,7 @@ test("a scan that runs out of time says so, and continues where it was", async (
 
 test("a long action outlasts its request, and shows its progress", async () => {
   const { app, go } = await openClinic();
-  const end = deferred<undefined>();
+  const end = Promise.withResolvers<undefined>();
   const ops = withMethods(app, {
     purge(options) {
       options?.onProgress?.({ step: "replace", message: "replacing peer 2 of 3" });

@@ -1,5 +1,4 @@
 import { it, type TestContext } from "vitest";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { Members } from "../../../src/services/hosts/connection/members.ts";
 import { Host } from "../../../src/services/hosts/index.ts";
@@ -36,7 +35,7 @@ it.concurrent.for([
   const members = await Members.connect({ ...settings, addresses });
   context.onTestFinished(() => members.close());
   const locks = new Set<number>();
-  const created = deferred();
+  const created = Promise.withResolvers<void>();
   const cancel = members.watch(
     0,
     { key: layout.lock },

@@ -33,7 +33,7 @@ export interface AppOptions {
 /** Prints a line synchronously. If the pipe is full, since the parent is busy, it tries again. */
 function say(line: string): void {
   const bytes = Buffer.from(`${line}\n`);
-  for (let written = 0; written < bytes.length; ) {
+  for (let written = 0; written < bytes.length;) {
     try {
       written += writeSync(1, bytes, written);
     } catch (error) {

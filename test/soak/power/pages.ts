@@ -49,7 +49,7 @@ export class Pages {
   }
 
   write(at: number, data: Buffer): void {
-    for (let done = 0; done < data.byteLength; ) {
+    for (let done = 0; done < data.byteLength;) {
       const within = (at + done) % PAGE_BYTES;
       const part = data.subarray(done, done + PAGE_BYTES - within);
       this.#change(Math.floor((at + done) / PAGE_BYTES), part, within);

@@ -66,7 +66,7 @@ export function recordingEnvironment({ root, log, fails, seed, folder }: Recordi
 /** Reads the recorded events in order, without an incomplete last one. */
 export function* readRecording(log: string): Generator<DiskEvent> {
   const bytes = readFileSync(log);
-  for (let at = 0; at + HEADER_BYTES <= bytes.byteLength; ) {
+  for (let at = 0; at + HEADER_BYTES <= bytes.byteLength;) {
     const kind = KINDS[bytes.readUInt32LE(at) - 1];
     const nameEnd = at + HEADER_BYTES + bytes.readUInt32LE(at + 4);
     const inode = Number(bytes.readBigUInt64LE(at + 8));

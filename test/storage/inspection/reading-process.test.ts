@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { type Envelope, enclose } from "../../../src/base/system/own-messages.ts";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import { markDiverged } from "../../../src/storage/files/divergence.ts";
 import { LmdbStore, noGate } from "../../../src/storage/index.ts";
 import type { ReadingEvent, ReadingRequest, ReadingTask } from "../../../src/storage/inspection/reading-task.ts";
@@ -36,7 +35,7 @@ beforeEach(async () => {
 
 /** Runs a task. @returns its last event, and the indexes of the entries in each message. */
 async function perform(task: Partial<ReadingTask> = {}) {
-  const [end, entries] = [deferred<ReadingEvent>(), [] as number[][]];
+  const [end, entries] = [Promise.withResolvers<ReadingEvent>(), [] as number[][]];
   using _ = vi.spyOn(process as Required<typeof process>, "send").mockImplementation((...args: unknown[]) => {
     const event = (args[0] as Envelope<ReadingEvent>).flotilla;
     if (event.kind === "entries") entries.push(event.entries.map(({ index }) => index));

@@ -156,7 +156,7 @@ describe("records with writes laid over them", () => {
     ];
     const { state } = both(below, above);
     const keys: string[] = [];
-    for (let from = "k"; ; ) {
+    for (let from = "k"; ;) {
       const page = state.page({ from, to: "l", limit: 100 });
       const last = page.at(-1);
       if (last === undefined) break;

@@ -153,7 +153,7 @@ describe("the open loop", () => {
     let isOver = false;
     const call = async () => {
       // Blocks the loop's own thread once, for 200 ms.
-      for (const end = performance.now() + 200; isToStall && performance.now() < end; );
+      for (const end = performance.now() + 200; isToStall && performance.now() < end;);
       isToStall = false;
       const number = ++made;
       await new Promise((resolve) => setImmediate(resolve));

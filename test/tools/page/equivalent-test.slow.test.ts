@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
-import { deferred } from "../../../src/base/time/deferred.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage, type PageOptions } from "../../../src/tools/page/index.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
@@ -156,7 +155,7 @@ describe.skipIf(CHROMIUM === undefined)("the equivalent test", () => {
   test("names the page's machine, and proposes the command that was sent, amid others", async () => {
     await project.write("account.js", ACCOUNT);
     const machine = { module: join(project.folder, "account.js"), options: { limits: new Map([["day", 10n]]) } };
-    const other = deferred();
+    const other = Promise.withResolvers<void>();
     const { supervisor, click, pass } = await look({ peers: 1, machine }, (cluster) => ({
       async sendCommand() {
         other.resolve();

@@ -33,7 +33,7 @@ export async function nearestTime(
   side: "before" | "after",
 ): Promise<number | undefined> {
   const nextBase = (at: number) => catalog.bases.find((base) => base.time > at)?.time;
-  for (let at = time; at !== undefined; ) {
+  for (let at = time; at !== undefined;) {
     const obstacle = obstacleIn(catalog, at) ?? (await findObstacle(files, catalog, at));
     if (obstacle === undefined) return at;
     // A later base needs none of the files before it.

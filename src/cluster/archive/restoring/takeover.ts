@@ -52,7 +52,7 @@ export async function prepareTakeover(files: ArchiveFiles, { bases, unlisted }: 
  */
 export async function fence(files: ArchiveFiles, known: number, facts: Facts): Promise<Segment & TakeoverHeader> {
   const writer = new TakeoverWriter(files, facts);
-  for (let last = known; ; ) {
+  for (let last = known; ;) {
     last = await writer.fillReserved(last);
     for (let race = 0; race < RACES; race++) {
       const takeover = await writer.takeover(++last);

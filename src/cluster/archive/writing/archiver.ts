@@ -2,7 +2,6 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
 import { type Backoff, backoff } from "../../../base/time/backoff.ts";
 import { type Clock, sleep } from "../../../base/time/clock.ts";
-import { deferred } from "../../../base/time/deferred.ts";
 import type { Identity } from "../../directory/identity.ts";
 import { type ArchiveSettings, waitsForArchive } from "../archived-log.ts";
 import type { Bucket } from "../buckets/bucket.ts";
@@ -47,7 +46,7 @@ export interface ArchiverOptions extends UpkeepOptions {
   readonly onTakeover: (error: RaftError) => void;
 }
 
-type Waiter = ReturnType<typeof deferred<void>>;
+type Waiter = PromiseWithResolvers<void>;
 /** What one waits for: the next round, only its entries that are not expendable, a base, or `awaitCoverage`. */
 type Goal = "round" | "required" | "base" | "coverage";
 
@@ -304,7 +303,7 @@ export class Archiver {
 
   async #wait(what: Goal, signal?: AbortSignal): Promise<void> {
     this.#ended.signal.throwIfAborted();
-    const waiter = deferred();
+    const waiter = Promise.withResolvers<void>();
     const abort = () => waiter.reject(new RaftError("ERR_ABORTED", "the wait for the archive was aborted"));
     this.#waiters[what].add(waiter);
     this.#pause.abort();

@@ -33,9 +33,7 @@ export interface SequenceOptions {
 
 /** Where the archive ended when the writer last read or wrote it. */
 type End =
-  | { readonly kind: "unknown" }
-  | { readonly kind: "empty" }
-  | { readonly kind: "own"; readonly head: LogSegment };
+  { readonly kind: "unknown" } | { readonly kind: "empty" } | { readonly kind: "own"; readonly head: LogSegment };
 
 /**
  * How far the writer relies on that, which determines what `check` does.

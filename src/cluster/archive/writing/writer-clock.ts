@@ -60,8 +60,7 @@ type RoundTime = "advancing" | "held";
  *     pending ── a segment with that range is created ───────────────▶ listed
  */
 type SetbackState =
-  | { readonly kind: "listed" }
-  | { readonly kind: "pending"; readonly range: Omit<Setback, "segment"> };
+  { readonly kind: "listed" } | { readonly kind: "pending"; readonly range: Omit<Setback, "segment"> };
 
 /** The wall clock of an archive's writer. It gives each segment its times, and notices steps by the monotonic clock. */
 export class WriterClock {

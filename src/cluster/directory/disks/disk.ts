@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import { MessageChannel } from "node:worker_threads";
 import { fromErrorData } from "../../../base/errors/error-data.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
-import { deferred } from "../../../base/time/deferred.ts";
 import type { Moment } from "../../../base/time/moment.ts";
 import { isShortage } from "../../../storage/files/shortage.ts";
 import { noAnswer } from "../../../storage/inspection/hung-disk.ts";
@@ -135,7 +134,7 @@ export class Disk {
   /** Begins to use the directory, which `take` has locked. */
   begin(directory: string): void {
     if (this.#hold !== undefined) return;
-    const { promise: ended, resolve: end } = deferred<RaftError>();
+    const { promise: ended, resolve: end } = Promise.withResolvers<RaftError>();
     this.#hold = { id: randomUUID(), disk: this, directory, fence: createFence(), ended, end };
   }
 

@@ -1,5 +1,4 @@
 import { RaftError } from "../../../base/errors/errors.ts";
-import { deferred } from "../../../base/time/deferred.ts";
 import { withTimeout } from "../../../base/time/with-timeout.ts";
 import { majority } from "../../../raft/quorum.ts";
 import {
@@ -52,7 +51,7 @@ export async function openDisks(
 }
 
 async function takeAll(disks: readonly Disk[], cluster: string | undefined, findings: Findings): Promise<void> {
-  const { promise: hasMajority, resolve: onMajority } = deferred();
+  const { promise: hasMajority, resolve: onMajority } = Promise.withResolvers<void>();
   let isLate = false;
   const takes: Promise<void>[] = [];
   const take = async (disk: Disk) => {

@@ -65,7 +65,7 @@ export class Chunk {
 
   /** Where its rows begin, in order, whether they are used or not. */
   *rows(): Generator<number> {
-    for (let start = this.first; start <= this.filled; ) {
+    for (let start = this.first; start <= this.filled;) {
       const end = start + this.rowBytes(start);
       // The last row of a snapshot's chunk may continue in the next chunk.
       if (end > this.filled) return;

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Outcome } from "../../../base/time/deferred.ts";
+import type { Outcome } from "../../../base/time/outcome.ts";
 import { refusal } from "../errors.ts";
 import { checkCost, checkLength } from "./bcrypt.ts";
 import { FairQueue } from "./fair-queue.ts";

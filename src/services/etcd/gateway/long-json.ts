@@ -30,7 +30,7 @@ export async function* longJson(type: MessageName, { length, parts }: LongMessag
 async function* messagePieces(reader: PartReader, type: MessageName, length: number): AsyncGenerator<string> {
   const { byNumber } = schemaOf(type);
   const object = new Punctuation();
-  for (let left = length; left > 0; ) {
+  for (let left = length; left > 0;) {
     const window = await reader.peek(Math.min(left, WINDOW_BYTES));
     const { numbers, bytes } = completeFields(window);
     if (bytes > 0) {
@@ -86,7 +86,7 @@ class Punctuation {
 /** The fields that end within a window: their distinct numbers in wire order, and their total length. */
 function completeFields(window: Uint8Array): { readonly numbers: number[]; readonly bytes: number } {
   const numbers: number[] = [];
-  for (let bytes = 0; ; ) {
+  for (let bytes = 0; ;) {
     const { number, end } = extentAt(window, bytes);
     if (end > window.length) return { numbers, bytes };
     if (!numbers.includes(number)) numbers.push(number);

@@ -20,7 +20,7 @@ export class PartReader {
     if (this.#head.length >= length) return this.#head.subarray(0, length);
     const head = Buffer.allocUnsafe(length);
     head.set(this.#head);
-    for (let filled = this.#head.length; filled < length; ) {
+    for (let filled = this.#head.length; filled < length;) {
       if (this.#tail.length === 0) this.#tail = await this.#nextPart();
       const taken = this.#tail.subarray(0, length - filled);
       head.set(taken, filled);

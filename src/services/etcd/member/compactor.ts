@@ -71,7 +71,7 @@ export class Compactor {
   async #run(): Promise<void> {
     this.#isRunning = true;
     try {
-      for (let revision = 0; revision < this.#target; ) {
+      for (let revision = 0; revision < this.#target;) {
         revision = this.#target;
         await this.#awaitReaders(revision);
         await this.#removeVersions(revision);

@@ -30,7 +30,7 @@ export async function* pagesOf(
     page.catch(() => {});
     return page;
   };
-  for (let page: Promise<Message<"PageResponse">> | undefined = read(first); page !== undefined; ) {
+  for (let page: Promise<Message<"PageResponse">> | undefined = read(first); page !== undefined;) {
     const { data, next }: Message<"PageResponse"> = await page;
     hold.touch();
     page = next.length === 0 ? undefined : read(next);

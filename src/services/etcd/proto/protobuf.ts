@@ -123,7 +123,7 @@ function readMessage(
 function readItems(reader: FieldReader, field: Field, tag: number, items: unknown[], depth: number): void {
   if (field.tag === tag) items.push(readValue(reader, field, depth));
   else if ((tag & 7) !== LENGTH_DELIMITED) throw wrongWireType(field.name, tag);
-  else for (const end = reader.end(); reader.isBefore(end); ) items.push(readValue(reader, field, depth));
+  else for (const end = reader.end(); reader.isBefore(end);) items.push(readValue(reader, field, depth));
 }
 
 function wrongWireType(name: string, tag: number): Error {

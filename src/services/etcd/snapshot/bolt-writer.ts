@@ -132,7 +132,7 @@ export class BoltWriter {
 
   /** On a nearly full disk, a write may be short without an error. */
   async #write(bytes: Buffer, position: number): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
     }
   }

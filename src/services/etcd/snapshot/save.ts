@@ -74,7 +74,7 @@ async function write(member: Member, database: BoltWriter, signal: AbortSignal):
   async function* versions(): AsyncGenerator<Entry> {
     let last = 0;
     let change = 0;
-    for (let from: string | undefined; from !== ""; ) {
+    for (let from: string | undefined; from !== "";) {
       signal.throwIfAborted();
       const request = encode("VersionsPartRequest", { revision, compacted, from: from ?? "" });
       const response = await member.query("VersionsPart", request, null, "local");

@@ -1,4 +1,3 @@
-import { deferred } from "../../../base/time/deferred.ts";
 import type { Share, Waitable } from "./budget.ts";
 import { Waiter } from "./waiter.ts";
 
@@ -28,7 +27,7 @@ export class Congestion implements Waitable {
   drained(): Promise<void> {
     if (!this.isOn) return Promise.resolve();
     if (this.#drain !== undefined) return this.#drain.promise;
-    const { promise, resolve } = deferred();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.#drain = { promise, resolve, waiter: new Waiter(() => this.add(0)) };
     this.add(0);
     return promise;

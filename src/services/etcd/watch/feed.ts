@@ -153,7 +153,7 @@ export class Feed {
   /** The loop of the live watchers. */
   async #follow(): Promise<void> {
     this.#isFollowing = true;
-    for (let minIndex = 0; this.#live.all.size > 0; ) {
+    for (let minIndex = 0; this.#live.all.size > 0;) {
       const start_revision = this.#revision + 1;
       const { prev_kv } = this.#live;
       const changes = await this.#read({ ...ALL_KEYS, start_revision, prev_kv }, minIndex);

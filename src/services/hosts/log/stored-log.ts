@@ -205,7 +205,7 @@ export const stampCopies: typeof stampLog = (log, state, layout) =>
 async function listBatches({ requests, layout }: PrefixReader, generation: number): Promise<KeyValue[]> {
   const all: KeyValue[] = [];
   let limit = MIN_LISTED_KEYS;
-  for (let range = layout.batches(generation); ; ) {
+  for (let range = layout.batches(generation); ;) {
     const isLarge = limit > MIN_LISTED_KEYS;
     const { kvs, more, count } = await requests.call("Range", { ...range, limit, keys_only: true }, isLarge);
     limit = limitAfter(kvs, all.length + count, layout);

@@ -197,7 +197,7 @@ const FIRST = { firstIndex: 1, term: 1, time: 0 };
 
 /** Splits a batch that is too large for one request. */
 function* inPieces(batch: Batch): Generator<Batch> {
-  for (let from = batch.firstIndex; from <= batch.lastIndex; ) {
+  for (let from = batch.firstIndex; from <= batch.lastIndex;) {
     const piece = sliceBatch(batch, from, batch.lastIndex, PUT_BYTES);
     yield piece;
     from = piece.lastIndex + 1;

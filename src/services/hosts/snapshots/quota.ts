@@ -158,7 +158,7 @@ export class Quota {
   async #watch(): Promise<void> {
     const { clock, onTight } = this.#options;
     this.#isPolling = true;
-    for (let advancedAt = clock.now(); !this.#isOver; ) {
+    for (let advancedAt = clock.now(); !this.#isOver;) {
       const [written, generation] = [this.#written, this.#polled.generation];
       await this.#poll();
       if (await this.#reclaim()) await this.#poll();

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../../base/bytes/bytes.ts";
 import { invariant, RaftError } from "../../../base/errors/errors.ts";
 import { type Clock, sleep } from "../../../base/time/clock.ts";
-import { deferred, type Outcome } from "../../../base/time/deferred.ts";
+import type { Outcome } from "../../../base/time/outcome.ts";
 import { isTooLarge } from "../../../cluster/client/call-errors.ts";
 import type { Replica } from "../../../cluster/replica/replica.ts";
 import { Snapshotter } from "../../../cluster/replica/snapshotter.ts";
@@ -92,7 +92,7 @@ export class SnapshotWriter {
     if (!(await this.#takeLock(generation))) return false;
     try {
       const began = clock.now();
-      const { promise, ...outcome } = deferred<Frozen | undefined>();
+      const { promise, ...outcome } = Promise.withResolvers<Frozen | undefined>();
       this.#frozen = outcome;
       const begun = this.#beginGeneration(guard, generation).then((isBegun) => (isBegun ? promise : undefined));
       // If the watch delivers the guard first, the request may time out while the state machine blocks this thread.

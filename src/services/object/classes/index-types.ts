@@ -23,8 +23,7 @@ export type SumAt<Class extends Replicable, Path> =
 
 /** The paths by which the entries of an index can be grouped. */
 export type GroupPath<Class extends Replicable, Name> =
-  | PathTo<FieldsOf<Class>, IndexValue>
-  | (EachPath<Class, Name> & string);
+  PathTo<FieldsOf<Class>, IndexValue> | (EachPath<Class, Name> & string);
 
 /** The types of the key of a group by such paths. */
 export type GroupKey<Class extends Replicable, Name, By> = KeyValues<

@@ -59,7 +59,7 @@ export async function* exportLines(stored: StoredObjects): AsyncGenerator<Line> 
   for await (const page of stored.records(PAUSE_PREFIX))
     for (const [key] of page) yield { type: "pause", queue: queueIn(key.slice(PAUSE_PREFIX.length)) };
   yield* receiptLines(stored);
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const page = await stored.ask<EventPage>(eventsAfter(after));
     const { first, events, objects } = page;
     if (events.length === 0) break;

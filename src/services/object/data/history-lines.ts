@@ -34,7 +34,7 @@ export async function* storedEntries(
   stored: StoredObjects,
   first: Omit<HistoryQuery, "ask">,
 ): AsyncGenerator<HistoryPage["entries"][number]> {
-  for (let query = first; ; ) {
+  for (let query = first; ;) {
     const { entries, next } = await stored.ask<HistoryPage>({ ask: "history", ...query });
     yield* entries;
     if (next === undefined) return;

@@ -57,7 +57,7 @@ export async function readObjects<Result>(
       if (lock !== undefined) locks.push(lock);
     }
     const stores = new ClusterStores(() => findWith(reader, directories), signal, reader);
-    for (let attempt = 1; ; ) {
+    for (let attempt = 1; ;) {
       const { best, identity } = await stores.choose(false).catch((error: RaftError) => {
         throw withAdvice(error, found);
       });

@@ -171,7 +171,7 @@ export class RunningConsumer<Event> implements EventConsumer {
   async #acquire(position: number): Promise<boolean> {
     const { session, isAlone } = this.#host;
     const { signal } = this.#stopping;
-    for (let since = performance.now(); this.#seen !== null && this.#seen.holder !== this.#id; ) {
+    for (let since = performance.now(); this.#seen !== null && this.#seen.holder !== this.#id;) {
       const { name, beat, holder } = this.#seen;
       if (holder === "" || isAlone() || performance.now() - since > this.#leaseMs) break;
       await delay(Math.min(STANDBY_MS, this.#leaseMs), undefined, { signal });
@@ -206,7 +206,7 @@ export class RunningConsumer<Event> implements EventConsumer {
   /** Calls the handler until it succeeds, or the event is erased. @returns false if the delivery has ended first. */
   async #handle(page: EventPage, at: number, signal: AbortSignal): Promise<boolean> {
     const { session, descriptions, observe } = this.#host;
-    for (this.failures = 0; ; ) {
+    for (this.failures = 0; ;) {
       const isSkipped = await isErased(session, page, at, signal);
       if (performance.now() > this.#leasedUntil) await this.#renew();
       if (signal.aborted || this.#stopping.signal.aborted || this.#seen === null) return false;

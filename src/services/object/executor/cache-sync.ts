@@ -167,7 +167,7 @@ export class CacheSync {
       last = queue.last;
       return store.view(needs, { consistency, timeoutMs: timeouts.timeoutMs() }, hold);
     });
-    for (let holder = "", until = 0; ; ) {
+    for (let holder = "", until = 0; ;) {
       const { commitLease: lease, index } = view;
       await this.#follow(view);
       if (consistency !== "local") this.#current = Math.max(this.#current, last);

@@ -17,7 +17,7 @@ export async function ask<Answer>(
 /** Reads the queues a page at a time, so that a replica is never busy for long. The reads are local by default. */
 export async function fetchBacklog(session: Reader, options?: Parameters<Reader["read"]>[1]): Promise<Backlog> {
   const queues: Backlog["queues"][number][] = [];
-  for (let from = ""; ; ) {
+  for (let from = ""; ;) {
     const answer = await ask<Backlog>(session, { ask: "backlog", from }, { consistency: "local", ...options });
     for (const queue of answer.queues) queues.push(queue);
     if (answer.next === undefined) return { ...answer, queues };
@@ -54,7 +54,7 @@ export async function* allTimers(
   query: Query & { ask: "timers" | "failed tasks" },
 ): AsyncGenerator<KeyedTimer> {
   const read = (from: string) => gated(session, {}, () => ask<TimerPage>(session, { ...query, from }));
-  for (let from: string | undefined = query.from; from !== undefined; ) {
+  for (let from: string | undefined = query.from; from !== undefined;) {
     const page: TimerPage = await read(from);
     yield* page.timers;
     from = page.next;

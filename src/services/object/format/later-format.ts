@@ -29,7 +29,7 @@ export default async function* untilLaterFormat({ header, parts }: OpenBackup): 
 }
 
 function checkBatch(batch: Batch): void {
-  for (const entry = new EntryReader(batch, batch.firstIndex); entry.next(); ) {
+  for (const entry = new EntryReader(batch, batch.firstIndex); entry.next();) {
     const found = laterFeatureOf(commandAt(entry));
     if (found === undefined) continue;
     throw refusal(`entry ${entry.index} of the log has ${found}`, new Date(batch.time).toISOString());

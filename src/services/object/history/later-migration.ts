@@ -59,7 +59,7 @@ async function isBuiltOn(later: AsyncIterable<EntryBody>, version: number, field
 }
 
 async function* bodiesOf(session: Reader, first: HistoryQuery, limits: QueryOptions) {
-  for (let query = first; ; ) {
+  for (let query = first; ;) {
     const { entries, next } = await ask<HistoryPage>(session, query, limits);
     for (const [, [, , , body]] of entries) yield JSON.parse(body) as EntryBody;
     if (next === undefined) return;

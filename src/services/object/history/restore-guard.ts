@@ -56,7 +56,7 @@ export class RestoreGuard {
 
   /** The page that begins with the last entry which precedes those of a query, if there is one. */
   async #pageBefore({ after = 0, ...query }: HistoryQuery): Promise<HistoryPage> {
-    for (let backwards: HistoryQuery = { ...query, upTo: after, reverse: true }; ; ) {
+    for (let backwards: HistoryQuery = { ...query, upTo: after, reverse: true }; ;) {
       const page = await this.#read(backwards);
       if (page.entries.length > 0 || page.next === undefined) return page;
       backwards = continuedAfter(backwards, page.next);

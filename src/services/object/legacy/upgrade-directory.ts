@@ -33,7 +33,7 @@ export async function upgradeDirectory(
 ): Promise<void> {
   const options = { ...upgrading.options, machine: storeMachine({ isShared: false }, true) };
   let divergent = readMarker(directory, cluster)?.rebuilding ?? [];
-  for (let hasReplayed = false; ; ) {
+  for (let hasReplayed = false; ;) {
     if (divergent.length > 0) await rebuild(directory, cluster, divergent);
     try {
       divergent = await running(options, sealUnlessDivergent);

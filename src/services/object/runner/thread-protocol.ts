@@ -35,8 +35,7 @@ export type SentDescriptions = ReadonlyMap<string, Omit<Description, "classes"> 
 
 /** In a result, what a call has thrown is a `SentThrown`. */
 export type RunnerReply =
-  | { readonly result: unknown }
-  | { readonly failure: SentThrown; readonly mayLoadOnRetry: boolean };
+  { readonly result: unknown } | { readonly failure: SentThrown; readonly mayLoadOnRetry: boolean };
 
 /** Sent during "run" or "runAside", by a method that waits for the store's answer. */
 export interface Lookup {

@@ -23,7 +23,7 @@ export function nextOccurrence({ cron, timeZone }: CronRule, after: number): num
   const zone = timeZoneNamed(timeZone);
   const isFixed = pattern.hour.includes(0);
   // Each round covers the day after `from`. No zone has moved its clocks by more than a day, or twice within two days.
-  for (let from = Math.max(0, Math.floor(after / 1_000) + 1) * 1_000; from < END; ) {
+  for (let from = Math.max(0, Math.floor(after / 1_000) + 1) * 1_000; from < END;) {
     const horizon = from + DAY_MS;
     const change = changeBetween(zone, from - DAY_MS, horizon);
     if (from < change.at) {

@@ -1,6 +1,5 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
-import { deferred } from "../../../base/time/deferred.ts";
 import type { Proposed, QueryOptions } from "../../../cluster/client/call-options.ts";
 import { machineThrew } from "../../../cluster/client/machine-threw.ts";
 import { parseOptions } from "../../../cluster/options/supervisor-options.ts";
@@ -13,7 +12,7 @@ import type { StateMachine } from "../../../machine/state-machine.ts";
  * encoded as on their way to and from a peer, so what fails there fails here.
  */
 export class LocalSession {
-  readonly #ended = deferred<undefined>();
+  readonly #ended = Promise.withResolvers<undefined>();
   /** Resolves after `stop`. */
   readonly ended = this.#ended.promise;
   readonly #store: Pick<StateMachine, "apply" | "query">;

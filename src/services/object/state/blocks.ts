@@ -98,7 +98,7 @@ export class BlockEncoder {
     const texts = [members.keys ? "{" : "["];
     const isReplaced = this.#old.length > 0 && !members.values.some((_, at) => this.#heads.has(headOf(members, at)));
     const middle = members.values.length >> 1;
-    for (let start = 0; start < members.values.length; ) {
+    for (let start = 0; start < members.values.length;) {
       const old = this.#oldAt(members, start);
       const isValid = old !== undefined && this.#reuse(old);
       const end = old ? start + old.values.length : this.#endOfNew(members, start);

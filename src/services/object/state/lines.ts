@@ -14,7 +14,7 @@ export function lineOf(key: string, text: string): Lines {
 }
 
 export function forEachLine(lines: Lines, visit: (key: string, text: string) => void): void {
-  for (let start = 0; start < lines.length; ) {
+  for (let start = 0; start < lines.length;) {
     const tab = lines.indexOf("\t", start);
     const end = lines.indexOf("\n", tab);
     if (tab < 0 || end < 0) throw new Error(`a malformed row: ${lines.slice(start, start + 40)}`);

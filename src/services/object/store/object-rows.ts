@@ -101,7 +101,7 @@ export function listObjects(
 ): string[] {
   const objects: string[] = [];
   let length = 0;
-  for (let mustSeek = true; mustSeek && objects.length < limit; ) {
+  for (let mustSeek = true; mustSeek && objects.length < limit;) {
     const last = objects.at(-1) ?? after;
     const from = last === undefined ? "" : `${ROW_PREFIX}${last}\x01`;
     mustSeek = false;

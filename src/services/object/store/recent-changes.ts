@@ -41,7 +41,7 @@ export class RecentChanges<Change> {
   /** The changes that lead from one version to another; undefined if some of them are not kept. */
   between(from: Version, to: Version): Change[] | undefined {
     const changes: Change[] = [];
-    for (let version = from; version !== to; ) {
+    for (let version = from; version !== to;) {
       const commit = this.#commits.get(version);
       if (commit === undefined) return undefined;
       for (const change of commit.changes) changes.push(change);

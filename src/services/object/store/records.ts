@@ -25,7 +25,7 @@ export async function* pagesOf(
   prefix: string,
   start = "",
 ): AsyncGenerator<readonly StateRecord[]> {
-  for (let from = start; ; ) {
+  for (let from = start; ;) {
     const page = await ask({ ask: "records", prefix, from });
     const last = page.at(-1);
     if (last === undefined) return;

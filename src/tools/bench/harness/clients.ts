@@ -22,7 +22,7 @@ export async function runClients(call: (...args: Parameters<MakeCall>) => unknow
   const { outstanding, isOver, onDone, onFailure, pause } = clients;
   let count = 0;
   const client = async (id: number): Promise<void> => {
-    for (let now = clients.now(); !isOver(now); ) {
+    for (let now = clients.now(); !isOver(now);) {
       const from = now;
       try {
         await call(count++, id);

@@ -67,7 +67,7 @@ function measure({ seconds, start }: DiskTask, writeOnce: () => void): DiskFigur
   Atomics.add(words, 0, 1);
   Atomics.notify(words, 0);
   Atomics.wait(words, 1, 0);
-  for (const until = performance.now() + seconds * 1_000; performance.now() < until; ) writeOnce();
+  for (const until = performance.now() + seconds * 1_000; performance.now() < until;) writeOnce();
   const latencies = new Latencies();
   const from = performance.now();
   let now = from;

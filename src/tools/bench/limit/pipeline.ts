@@ -103,7 +103,7 @@ class Client {
 
   #onCommitted(count: number): void {
     const now = performance.now();
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const [first] = this.#sent;
       if (first === undefined) break;
       const answered = Math.min(left, first.count);

@@ -6,17 +6,7 @@ import type { ExactTime, LocatedCall } from "./operation.ts";
 
 /** The fields of a call. */
 export type CallField =
-  | "client"
-  | "op"
-  | "key"
-  | "value"
-  | "version"
-  | "expected"
-  | "applied"
-  | "output"
-  | "call"
-  | "return"
-  | "outcome";
+  "client" | "op" | "key" | "value" | "version" | "expected" | "applied" | "output" | "call" | "return" | "outcome";
 
 const OPS = "put, get, append, delete, cas or set";
 const VERSION = "a whole number, 0 for an absent key";

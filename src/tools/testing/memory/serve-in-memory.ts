@@ -131,7 +131,7 @@ export async function serveInMemory<Classes extends ClassesByName & Openable<Cla
       return advanced;
     },
     async idle() {
-      for (await testClock.advance(0); hasEvents() || (firstDue() ?? Number.POSITIVE_INFINITY) <= time; ) {
+      for (await testClock.advance(0); hasEvents() || (firstDue() ?? Number.POSITIVE_INFINITY) <= time;) {
         await delay(0);
         await testClock.advance(0);
       }

@@ -1,7 +1,7 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { forgetAbort, whenAborted } from "../../../base/time/abort.ts";
 import { sleep } from "../../../base/time/clock.ts";
-import { deferred, type Outcome } from "../../../base/time/deferred.ts";
+import type { Outcome } from "../../../base/time/outcome.ts";
 import type { Call } from "../../../cluster/client/call.ts";
 import type { Proposer } from "../../../cluster/client/proposer.ts";
 import { LabError } from "../lab-error.ts";
@@ -109,7 +109,7 @@ export class AwaitedCalls {
 
   /** There is no limit, since the test may await something real for any time before it changes a key. */
   async #untilChange(signal: AbortSignal): Promise<void> {
-    const changed = deferred();
+    const changed = Promise.withResolvers<void>();
     this.#idle.add(changed);
     whenAborted(signal, changed.resolve);
     try {

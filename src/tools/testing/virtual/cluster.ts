@@ -10,7 +10,7 @@ import { invalidOption } from "../../../base/options/invalid-option.ts";
 import type { PeerRef } from "../../../base/options/peer-ref.ts";
 import { sleep } from "../../../base/time/clock.ts";
 import { virtualClocks } from "../../../base/time/cluster-clocks.ts";
-import type { Outcome } from "../../../base/time/deferred.ts";
+import type { Outcome } from "../../../base/time/outcome.ts";
 import { BaseEngine } from "../../../cluster/client/base-engine.ts";
 import type { LeaderOptions, QueryOptions } from "../../../cluster/client/call-options.ts";
 import { findPeer } from "../../../cluster/client/client.ts";

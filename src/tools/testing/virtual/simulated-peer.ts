@@ -16,7 +16,7 @@ import type { Network } from "../../../actors/transport/network.ts";
 import { errorData, errorTagOf, fromErrorData } from "../../../base/errors/error-data.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { sleep } from "../../../base/time/clock.ts";
-import { deferred, type Outcome } from "../../../base/time/deferred.ts";
+import type { Outcome } from "../../../base/time/outcome.ts";
 import type { Client } from "../../../cluster/client/client.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import { Restarter } from "../../../cluster/threads/restarter.ts";
@@ -59,7 +59,7 @@ export class SimulatedPeer {
   readonly #restarter: Restarter;
   #state: LifecycleState = INITIAL;
   /** Settles when the latest start has succeeded or failed. */
-  #up = deferred();
+  #up = Promise.withResolvers<void>();
   #cancelSpawn = () => {};
   #isWatched = false;
   /** Whether a deploy has started this peer, and it has not been up since. */
@@ -167,7 +167,7 @@ export class SimulatedPeer {
 
   async snapshot(): Promise<number> {
     await this.#whenUp();
-    const snapshot = deferred<number>();
+    const snapshot = Promise.withResolvers<number>();
     this.#snapshots.add(snapshot);
     this.#order(({ driver }) =>
       driver.requestSnapshot({
@@ -269,7 +269,7 @@ export class SimulatedPeer {
   #spawn(): void {
     const { time, inWorld } = this.#environment;
     this.#step({ kind: "spawn" });
-    this.#up = deferred();
+    this.#up = Promise.withResolvers<void>();
     // Nobody awaits a restart, whose failure is an event.
     this.#up.promise.catch(() => {});
     this.#cancelSpawn = time.background.after(SPAWN_MS, () => inWorld(() => this.#open()));

@@ -200,7 +200,7 @@ describe("the history of changes", () => {
         let { after, told } = kept[begin] ?? { after: index, told: 0 };
         const found: number[] = [];
         const places: (readonly [index: number, place: number])[] = [];
-        for (let isOver = false; !isOver; ) {
+        for (let isOver = false; !isOver;) {
           const part = history.part(after, told, (key) => key.startsWith(prefix));
           expect(part.changes.length).toBeLessThanOrEqual(3);
           found.push(...part.changes.map(({ version }) => version));
@@ -213,7 +213,7 @@ describe("the history of changes", () => {
         // A reader can go on from the position of each of them.
         const next = places.map(([index, place]) => {
           const fits = (key: string) => key.startsWith(prefix);
-          for (let [after, told] = place === 0 ? [index, 0] : [index - 1, place]; ; ) {
+          for (let [after, told] = place === 0 ? [index, 0] : [index - 1, place]; ;) {
             const part = history.part(after, told, fits);
             if (part.changes.length > 0 || part.upTo === undefined) return part.changes[0]?.version;
             [after, told] = [part.upTo, part.told ?? 0];
@@ -229,7 +229,7 @@ describe("the history of changes", () => {
     const history = new ChangeHistory(0);
     for (let at = 0; at < 100_000; at++) history.add(3, { key: at === 90_000 ? "wanted" : "k", value: at, version: 1 });
     const answers = [];
-    for (let [after, told] = [0, 0]; ; ) {
+    for (let [after, told] = [0, 0]; ;) {
       const answer = history.part(after, told, (key) => key === "wanted");
       answers.push([answer.upTo, answer.told, answer.changes.length]);
       if (answer.upTo === undefined) break;

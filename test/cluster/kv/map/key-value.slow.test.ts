@@ -352,7 +352,7 @@ describe.each(KINDS)("%s", (_, make) => {
       fc.property(fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 })), fc.nat(4), (all, extra) => {
         const map = filled(...all.map((key) => ({ op: "put", key, value: key }) as const));
         const found: string[] = [];
-        for (let from: string | undefined = ""; from !== undefined; ) {
+        for (let from: string | undefined = ""; from !== undefined;) {
           const page = map.query({ op: "scan", from, pageSize: 1 + extra }) as KeyValuePage;
           found.push(...page.entries.map(({ key }) => key));
           from = page.next;

@@ -84,7 +84,7 @@ function messageReader(onMessage: (pieces: Buffer[]) => void): (chunk: Buffer) =
   let missing = PREFIX_BYTES;
   let isPrefix = true;
   return (chunk) => {
-    for (let at = 0; at < chunk.length || missing === 0; ) {
+    for (let at = 0; at < chunk.length || missing === 0;) {
       const piece = chunk.subarray(at, at + missing);
       pieces.push(piece);
       at += piece.length;

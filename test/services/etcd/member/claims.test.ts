@@ -1,10 +1,9 @@
 import { expect, it, vi } from "vitest";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { Claims } from "../../../../src/services/etcd/member/claims.ts";
 
 /** A call that waits behind another place, until `ended` settles. */
 function wait(claims: Claims, place = 5) {
-  const ended = deferred<boolean>();
+  const ended = Promise.withResolvers<boolean>();
   const over = claims.during("lock/1", async (claim) => {
     const succeeds = await ended.promise;
     claim.owe(place);
@@ -31,7 +30,7 @@ it.each([
 });
 
 it("a retry joins only after a release that has begun", async () => {
-  const released = deferred<void>();
+  const released = Promise.withResolvers<void>();
   const release = vi.fn(() => released.promise);
   const claims = new Claims({ propose: release as never });
   const failed = wait(claims)(false);

@@ -1,6 +1,5 @@
 import { setTimeout as delay, setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import type { Session } from "../../../../src/cluster/client/session.ts";
 import { Tokens } from "../../../../src/services/etcd/auth/tokens.ts";
 import type { EtcdCommand, EtcdQuery } from "../../../../src/services/etcd/machine.ts";
@@ -51,7 +50,7 @@ function lessorOf(peer: Peer) {
   };
   /** Begins an outage. @returns a function that ends it, with a leader of the given term. */
   const loseLeader = () => {
-    const { promise, resolve } = deferred<number>();
+    const { promise, resolve } = Promise.withResolvers<number>();
     leader.term = promise;
     return resolve;
   };
@@ -148,7 +147,7 @@ describe("the lessor", () => {
     await vi.waitUntil(() => counts.queries === 1, PATIENCE);
     grant(1n, 1);
     grant(2n, 1);
-    const answer = deferred<void>();
+    const answer = Promise.withResolvers<void>();
     const query = async (method: string) => {
       await answer.promise;
       return method === "Revocations" ? EMPTY : encode("LeaseKeepAliveResponse", { TTL: revokedAt.has(1n) ? 0 : 1 });
@@ -162,7 +161,7 @@ describe("the lessor", () => {
   it("revokes a lease whose renewal has failed, and waits for none that is late", async () => {
     const { lessor, revokedAt, grant } = lessorOf(new Peer());
     grant(1n, 1);
-    const answer = deferred<number>();
+    const answer = Promise.withResolvers<number>();
     const renewal = lessor.keepDuring(1n, answer.promise);
     grant(2n, 1);
     await vi.waitUntil(() => revokedAt.has(2n), PATIENCE);

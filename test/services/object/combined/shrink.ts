@@ -9,7 +9,7 @@ const MAX_PLAYS = 1_500;
 export async function shrink(failing: History, firstDifference: string): Promise<string> {
   let [history, difference] = [failing, firstDifference];
   let plays = 0;
-  for (let before: History | undefined; before !== history; ) {
+  for (let before: History | undefined; before !== history;) {
     before = history;
     let candidates = [...shortenings(history)] as History[];
     for (let at = 0; at < candidates.length && plays < MAX_PLAYS; plays++) {

@@ -1,6 +1,5 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { find, objectOf } from "../../../../src/index.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -49,7 +48,7 @@ test("a local read stops loading its objects once it is settled", async () => {
     }
   }
   await using app = await cluster.openMany({ Note, Reader });
-  const [held, released] = [deferred<void>(), deferred<void>()];
+  const [held, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   cluster.fault = (apply) => {
     held.resolve();
     return released.promise.then(apply);
@@ -119,7 +118,7 @@ test("a local read does not mix objects from before and after a commit that ends
   await first.held;
   const second = cluster.holdNext();
   writes.push(app.Note.get("c", { timeoutMs: 60_000 }).set("x"));
-  const loaded = deferred();
+  const loaded = Promise.withResolvers<void>();
   // The read has got "a" from before the commit. The executor moves on, and waits for its next one.
   cluster.beforeAnswer = async () => {
     first.release();

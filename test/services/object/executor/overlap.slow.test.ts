@@ -2,7 +2,6 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { enqueue, objectOf, schedule, unschedule } from "../../../../src/index.ts";
 import { COMMIT, type Command, type Query, ROWS } from "../../../../src/services/object/store/protocol.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
@@ -54,7 +53,7 @@ async function start(options = {}) {
   const app = await cluster.openMany({ Account }, { isAlone: true, ...options });
   /** Holds the next command, before or after the store has applied it. */
   const hold = (isApplied = false, error?: RaftError) => {
-    const gate = deferred();
+    const gate = Promise.withResolvers<void>();
     cluster.fault = async (apply) => {
       const result = isApplied ? await apply() : undefined;
       await gate.promise;
@@ -163,7 +162,7 @@ test("a due timer does not run if the commit in flight has cancelled it", async 
 
 test("a task of a commit whose outcome is unknown runs without a further call", async () => {
   await using run = await start();
-  const handled = deferred();
+  const handled = Promise.withResolvers<void>();
   await run.app.work("charge", () => handled.resolve());
   await iterations();
   run.hold(true, new RaftError("ERR_UNKNOWN_OUTCOME", "lost", { outcome: "unknown" }))();

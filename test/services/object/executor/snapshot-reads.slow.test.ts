@@ -56,7 +56,7 @@ class Bank {
     const pageAfter = (after: string) =>
       find(Account, "byBalance", { limit: 4, reverse: true, select: ["balance"], after });
     let sum = 0;
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const page = pageAfter(after);
       for (const { fields } of page.items) sum += fields.balance;
       after = page.next;

@@ -61,7 +61,7 @@ describe.skipIf(!isInstalled("sqlite3"))("beside SQLite", () => {
       const matches = `from tickets where number >= ${from} and status in (${status.map(literal)}) and agent is ${literal(agent)}
         ${tag === undefined ? "" : `and '${tag}' in (select value from json_each(tags))`}`;
       const [beyond, order] = reverse ? ["<", "desc"] : [">", "asc"];
-      for (let after: string | undefined; ; ) {
+      for (let after: string | undefined; ;) {
         const options = { ...range, reverse, limit, after, select: ["number"] };
         const rest = after === undefined ? "" : `and (number, id) ${beyond} (${positionOf(after)})`;
         const rows = sql(`select id, number ${matches} ${rest} order by number ${order}, id ${order} limit ${limit}`);

@@ -2,7 +2,6 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { fieldsOf } from "../../../../src/services/object/methods/plan-query.ts";
 import type { FindQuery, FoundPage } from "../../../../src/services/object/store/protocol.ts";
 import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
@@ -88,7 +87,7 @@ test.each([
   [true, "b2 a3"],
 ])("a page has a commit in flight only if the store has it: %s", async (isApplied, expected) => {
   await using run = await start();
-  const gate = deferred();
+  const gate = Promise.withResolvers<void>();
   run.cluster.fault = async (apply) => {
     const result = isApplied ? await apply() : undefined;
     await gate.promise;

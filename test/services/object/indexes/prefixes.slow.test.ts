@@ -65,7 +65,7 @@ test.each([
   });
   await forPrefixes([...longest(512), ...longest(2 << 20), "a\0"], async (prefix, limit) => {
     const found: string[] = [];
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const page = await app.Post.list({ prefix, limit, after });
       found.push(...page.ids);
       after = page.next;

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { durableKeyValueMap, open } from "../../../../src/index.ts";
 import { COMMIT, DEFINE_INDEX, PUT_RECEIPT, ROWS, SAME_KEYS } from "../../../../src/services/object/store/protocol.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../../../actors/fixtures/cluster.ts";
@@ -29,7 +28,7 @@ test("a cancelled task still blocks its group after a purge, until its attempt e
   await using app = await open({ Box }, { directory, peers: 1, logger: problemLog().logger });
   const key = await app.Box.get("a").send("mail", SECRET, { group: "group" });
   await app.Box.get("b").send("mail", KEPT, { group: "group" });
-  const [inputs, end] = [[] as unknown[], deferred()];
+  const [inputs, end] = [[] as unknown[], Promise.withResolvers<void>()];
   const handler = (input: unknown) => {
     inputs.push(input);
     return end.promise;

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from "vitest";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { NO_WORK } from "../../../../src/services/object/runner/instance-runner.ts";
 import { ThreadRunner } from "../../../../src/services/object/runner/thread-runner.ts";
 
@@ -19,7 +18,7 @@ function newRunner(onLost = () => {}): ThreadRunner {
 }
 
 test("a thread survives a request that fails, and the next batch reports that it has died while idle", async () => {
-  const lost = deferred();
+  const lost = Promise.withResolvers<void>();
   const runner = newRunner(() => lost.resolve());
   await runner.start();
   await expect(runner.update({ changes: [], pages: null as never })).rejects.toThrow(TypeError);

@@ -10,7 +10,7 @@ const iso = (time: number | undefined) => time && new Date(time).toISOString().s
 
 function occurrences(cron: string, timeZone: string, after: number, until: number): number[] {
   const times: number[] = [];
-  for (let time = nextOccurrence({ cron, timeZone }, after); time !== undefined && time <= until; ) {
+  for (let time = nextOccurrence({ cron, timeZone }, after); time !== undefined && time <= until;) {
     times.push(time);
     time = nextOccurrence({ cron, timeZone }, time);
   }

@@ -1,7 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import type { QueryOptions } from "../../../../src/cluster/client/call-options.ts";
 import { enqueue, RaftError, type TaskContext } from "../../../../src/index.ts";
 import { EXCHANGE, type Exchanged } from "../../../../src/services/object/store/protocol.ts";
@@ -145,7 +144,7 @@ test("after an outage, a worker lets another renew the lease that it has not yet
   await one.enqueue("charge", null, { retry: { attempts: 1 } });
   const runs: number[] = [];
   const work = (app: typeof one) => app.work("charge", (_, { attempt }) => void runs.push(attempt), { leaseMs: DAY });
-  const [applied, answered] = [deferred(), deferred()];
+  const [applied, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   cluster.fault = (apply) =>
     apply()
       .finally(applied.resolve)

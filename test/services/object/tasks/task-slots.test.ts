@@ -1,6 +1,5 @@
 import { expect, test, vi } from "vitest";
 import { type Clock, NODE_CLOCK } from "../../../../src/base/time/clock.ts";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import type { RaftError, TaskContext } from "../../../../src/index.ts";
 import { EXCHANGE, type Exchanged } from "../../../../src/services/object/store/protocol.ts";
 import { parseWorkOptions, type WorkOptions } from "../../../../src/services/object/tasks/work-options.ts";
@@ -25,9 +24,9 @@ async function start(options: WorkOptions) {
     timers.add(timer);
     return () => timers.delete(timer);
   };
-  const calls: (TaskContext & ReturnType<typeof deferred<void>>)[] = [];
+  const calls: (TaskContext & PromiseWithResolvers<void>)[] = [];
   const handler = (_input: unknown, context: TaskContext) => {
-    calls.push({ ...context, ...deferred<void>() });
+    calls.push({ ...context, ...Promise.withResolvers<void>() });
     return calls.at(-1)?.promise;
   };
   const warnings: RaftError[] = [];

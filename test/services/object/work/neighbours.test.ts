@@ -1,6 +1,5 @@
 import { pathToFileURL } from "node:url";
 import { describe, expect, test } from "vitest";
-import { deferred } from "../../../../src/base/time/deferred.ts";
 import { dueTime, open } from "../../../../src/index.ts";
 import { checkSize } from "../../../../src/services/object/data/check-size.ts";
 import type { Line } from "../../../../src/services/object/data/lines.ts";
@@ -32,7 +31,7 @@ describe("a resumed cancellation", () => {
     await using app = await start();
     await Promise.all(numbers(300).map(() => app.enqueue("charge", "wrong")));
     await expect(app.cancelTasks(CHARGES, interrupted())).rejects.toThrow();
-    const started = deferred<void>();
+    const started = Promise.withResolvers<void>();
     await app.work(
       "charge",
       (_, { signal }) => new Promise((end) => started.resolve(signal.addEventListener("abort", end))),

@@ -132,7 +132,7 @@ export async function* indexSteps(
   from: Position,
 ): AsyncGenerator<Step> {
   if (ranges.length === 0) return yield { items: [], next: undefined };
-  for (let at: Position | undefined = from; at !== undefined; ) {
+  for (let at: Position | undefined = from; at !== undefined;) {
     const { range, after }: Position = at;
     const { items, next } = await objects.find(index.name, { ...ranges[range], after, select, limit: 1_000, ...READ });
     at = next !== undefined ? { range, after: next } : range + 1 < ranges.length ? { range: range + 1 } : undefined;
@@ -147,7 +147,7 @@ export async function* idSteps(
   from: Position,
 ): AsyncGenerator<Step> {
   const read = readerOf(objects);
-  for (let { after } = from; ; ) {
+  for (let { after } = from; ;) {
     const { ids, next } = await objects.list({ prefix, after, ...READ });
     if (paths.length === 0 || ids.length === 0) {
       yield {

@@ -26,7 +26,7 @@ interface Batch {
 export function readerOf(objects: AnyObjects, options: ObjectCallOptions = READ) {
   let size = 1;
   return async function* (ids: readonly string[]): AsyncGenerator<Batch> {
-    for (let at = 0; at < ids.length; ) {
+    for (let at = 0; at < ids.length;) {
       const some = ids.slice(at, at + size);
       at += size;
       const all = await Promise.all(some.map(async (id) => ({ id, fields: await objects.fields(id, options) })));

@@ -56,7 +56,7 @@ function sumOf(one: Figures, other: Figures): Figures {
 
 function joined(one: readonly number[], other: readonly number[]): number[] {
   const pairs: number[] = [];
-  for (let [at, otherAt] = [0, 0]; at < one.length || otherAt < other.length; ) {
+  for (let [at, otherAt] = [0, 0]; at < one.length || otherAt < other.length;) {
     const bucket = Math.min(one[at] ?? Number.POSITIVE_INFINITY, other[otherAt] ?? Number.POSITIVE_INFINITY);
     const [isInOne, isInOther] = [one[at] === bucket, other[otherAt] === bucket];
     if (!isInOne && !isInOther) throw new TypeError(`${bucket} is not a bucket of durations`);

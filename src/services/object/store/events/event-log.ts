@@ -102,7 +102,7 @@ export function readEventPage(state: StateReader, after: number | undefined, isE
   const ids: string[] = [];
   const times: (number | null)[] = [];
   const since = timedSince(state) ?? null;
-  for (let length = 0; first + events.length <= last && events.length < PAGE_EVENTS && length < PAGE_LENGTH; ) {
+  for (let length = 0; first + events.length <= last && events.length < PAGE_EVENTS && length < PAGE_LENGTH;) {
     const [object, text, id = "", time = since] = eventAt(state, first + events.length);
     events.push(isErased?.(object, first + events.length) ? ERASED_EVENT : text);
     objects.push(object);

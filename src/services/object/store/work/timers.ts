@@ -284,7 +284,7 @@ export function listTimers(
 /** The classes that have timers which will be due, without the queues. */
 export function classesWithTimers(state: StateReader): string[] {
   const classes: string[] = [];
-  for (let from = ""; ; ) {
+  for (let from = ""; ;) {
     const [first] = state.entries({ prefix: DUE_PREFIX, from });
     if (first === undefined) return classes;
     const className = classIn(first[0].slice(DUE_PREFIX.length));
@@ -297,7 +297,7 @@ export function classesWithTimers(state: StateReader): string[] {
 /** By class, how many timers have failed permanently, up to {@link MAX_COUNTED_TIMERS} each. */
 export function countFailed(state: StateReader): Map<string, number> {
   const counts = new Map<string, number>();
-  for (let from = ""; ; ) {
+  for (let from = ""; ;) {
     const [first] = state.entries({ prefix: FAILED_PREFIX, from });
     if (first === undefined) return counts;
     const className = classIn(splitKey(FAILED_PREFIX, first[0])[0]);

@@ -112,7 +112,7 @@ class OwnPeer extends LocalRaft {
 
   /** Visits the entries after the last applied one. */
   #read(to: number, visit: Parameters<typeof forEachEntry>[2]): void {
-    for (let next = this.#lastApplied + 1; next <= to; ) {
+    for (let next = this.#lastApplied + 1; next <= to;) {
       for (const batch of this.raft.log.read(next, to)) {
         forEachEntry(batch, next, visit);
         next = batch.lastIndex + 1;

@@ -122,7 +122,7 @@ export function drawPlan(random: Random, attempt: number, takesSnapshots: boolea
   const steps: Step[] = [];
   const add = (action: Action, scale: number) =>
     steps.push({ ...action, pauseMs: Math.ceil(random() * gapMs * scale), noise: 1 + below(2 ** 31) });
-  for (const length = 20 + below(50); steps.length < length; ) {
+  for (const length = 20 + below(50); steps.length < length;) {
     if (random() < takeoverShare) for (const action of drawTakeover()) add(action, 0.6);
     else add(random() < operationShare ? drawOperation() : drawFault(), pick([0, 0.1, 1, 2]));
   }
@@ -146,7 +146,7 @@ export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<bool
     if (await fails(candidate)) best = candidate;
     return best === candidate;
   };
-  for (let before: Plan | undefined; before !== best; ) {
+  for (let before: Plan | undefined; before !== best;) {
     before = best;
     if (best.down !== undefined) await attempt({ down: undefined });
     else if (best.peers > 3) await attempt({ peers: 3, steps: best.steps.map(amongThree) });

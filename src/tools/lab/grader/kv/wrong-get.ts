@@ -68,7 +68,7 @@ function writesBefore(get: Operation, history: readonly Operation[]): Write[] {
 /** Splits a value into the latest writes that match, each once if possible. `rest` begins where none does. */
 function split(output: string, writes: readonly Write[]): { parts: Write[]; rest: string } {
   const parts: Write[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const matching = writes.filter(({ value }) => output.startsWith(value, at));
     const part = matching.findLast((write) => !parts.includes(write)) ?? matching.at(-1);
     if (part === undefined) return { parts, rest: output.slice(at) };

@@ -53,7 +53,7 @@ export async function expectConcession(s: Stage, adds: number, accepts: (winner:
 export async function stepDown(s: Stage): Promise<number | undefined> {
   const term = await s.elect([1], () => undefined);
   // Polling catches it before its next election.
-  for (const end = s.now + PATIENCE_MS / 2; s.isLeader && s.now < end; ) await s.settle(10);
+  for (const end = s.now + PATIENCE_MS / 2; s.isLeader && s.now < end;) await s.settle(10);
   return s.isLeader ? undefined : term;
 }
 

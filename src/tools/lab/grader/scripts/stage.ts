@@ -249,7 +249,7 @@ export class Stage {
    * @returns the term.
    */
   async getVote(candidateId: number, log: readonly LabEntry[] = [], hint = ""): Promise<number> {
-    for (const end = this.now + PATIENCE_MS; this.now < end; ) {
+    for (const end = this.now + PATIENCE_MS; this.now < end;) {
       const term = this.laterTerm();
       if (await this.votesFor(candidateId, term, log)) return term;
     }

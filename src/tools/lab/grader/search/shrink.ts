@@ -20,7 +20,7 @@ export async function shrink(
     return taken;
   };
 
-  for (let before: readonly Step[] | undefined; before !== best; ) {
+  for (let before: readonly Step[] | undefined; before !== best;) {
     before = best;
     // A failure seldom needs the terms before its own, and a short run costs little.
     for (let length = 1; length < best.length; length++) await attempt(best.slice(-length));

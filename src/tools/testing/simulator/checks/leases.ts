@@ -21,7 +21,7 @@ export class Leases {
   /** @param index the lowest entry that the process's lease reads must reflect; undefined if it has no lease. */
   check(subject: Subject, index: number | undefined, now: number): void {
     if (index === undefined) return;
-    for (let at = 0; at < this.#coming.length; ) {
+    for (let at = 0; at < this.#coming.length;) {
       const coming = this.#coming[at];
       if (coming === undefined || coming.at > now) at++;
       else {

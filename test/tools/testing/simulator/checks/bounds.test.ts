@@ -17,7 +17,7 @@ test("the log may grow while it is kept for a follower, but not afterwards", () 
   const raft = { commitIndex: 0, log: { firstIndex: 0 } };
   const subject = { id: "p1", incarnation: 1, raft, lastApplied: 0, image: {}, driver: { keepsLog: true } };
   const apply = (count: number) => {
-    for (const end = raft.commitIndex + count; raft.commitIndex < end; ) {
+    for (const end = raft.commitIndex + count; raft.commitIndex < end;) {
       subject.lastApplied = ++raft.commitIndex;
       checkBounds(subject as unknown as Subject, 10);
     }
