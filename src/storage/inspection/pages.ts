@@ -5,6 +5,7 @@ import {
   byBytes,
   byNumber,
   type KeyOrder,
+  MAX_PAGES,
   META_BYTES,
   type Meta,
   NO_PAGE,
@@ -28,8 +29,6 @@ import { OLDER_COPY_ADVICE } from "../watermark.ts";
  * check the content of the records.
  */
 
-/** No file can have this many pages. */
-const MAX_PAGES = 2 ** 36;
 /** No process can map this many bytes. */
 const MAX_MAP_BYTES = 2 ** 47;
 /** The maximum depth of a tree, which is also LMDB's limit. */

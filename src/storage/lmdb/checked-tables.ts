@@ -8,7 +8,7 @@ import { CheckedReader, type TableName } from "./checked-reader.ts";
 import type { Change } from "./checked-tree.ts";
 import { FreeList } from "./free-list.ts";
 import { damaged, PageFile, type ReadingMode } from "./page-file.ts";
-import { META_BYTES, type Meta, parseMeta, readBytes } from "./page-format.ts";
+import { MAX_PAGES, META_BYTES, type Meta, parseMeta, readBytes } from "./page-format.ts";
 import { COUNT_KEY } from "./record-count.ts";
 
 const LOOKUPS: ReadingMode = { cacheBytes: fitted(8 << 20), isForWriting: false };
@@ -165,6 +165,3 @@ function metaPage(descriptor: number, number: number, pageSize: number): { meta:
 function metaBytes(descriptor: number, number: number, pageSize: number): Buffer {
   return readBytes(descriptor, number * pageSize, META_BYTES, Buffer.allocUnsafe(META_BYTES));
 }
-
-/** With the smallest pages, this is a file of 4 TiB. */
-const MAX_PAGES = 2 ** 30;

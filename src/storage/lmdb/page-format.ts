@@ -25,6 +25,8 @@ export const PAGE_HEADER_BYTES = 24;
  * separate writes, which larger pages reduce. An existing store keeps its size.
  */
 export const PAGE_BYTES = 16 << 10;
+/** No store has this many pages. With the smallest ones, it is a file of 4 TiB, which LMDB can still map. */
+export const MAX_PAGES = 2 ** 30;
 const NODE_HEADER_BYTES = 8;
 const TREE_BYTES = 48;
 const OVERFLOW_BYTES = 24;
