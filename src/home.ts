@@ -7,6 +7,11 @@ import { VERSION } from "./version.ts";
 // Locates flotilla's own files, from which its threads and processes start. A bundler that inlines flotilla into an app
 // leaves those files behind, and the installed package's files are used instead.
 
+// npm only warns of `engines`. On an older Node.js, a missing built-in would look like a fault of a peer or its store.
+if (process.versions["bun"] === undefined && Number.parseInt(process.versions.node, 10) < 26) {
+  throw new Error(`flotilla needs Node.js 26 or later, and this is ${process.versions.node}. Upgrade Node.js`);
+}
+
 /** The URL of this module, or of the bundle that it is part of. A bundle in CommonJS has no `import.meta.url`. */
 const here: string = (import.meta.url as string | undefined) ?? pathToFileURL(__filename).href;
 
