@@ -41,7 +41,7 @@ function exportDurations(meter: Meter): void {
     advice: { explicitBucketBoundaries: [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5] },
   });
   const begun = new WeakMap<object, number>();
-  tracingChannel<"flotilla:propose", ProposeDiagnostic>("flotilla:propose").subscribe({
+  tracingChannel<ProposeDiagnostic>("flotilla:propose").subscribe({
     start: (proposal) => void begun.set(proposal, performance.now()),
     end: () => {},
     asyncStart: () => {},

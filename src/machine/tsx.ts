@@ -12,9 +12,9 @@ import { pauseCommand } from "./command-clock.ts";
 type LoadHook = (...args: unknown[]) => unknown;
 type CommonJsModule = { _compile(...args: unknown[]): unknown };
 
-/** The parts of `node:module` in which tsx installs itself. Node.js 20 lacks `registerHooks`. */
+/** The parts of `node:module` in which tsx installs itself. */
 const node = Module as unknown as {
-  registerHooks?: (hooks: { load: LoadHook }) => unknown;
+  registerHooks: (hooks: { load: LoadHook }) => unknown;
   readonly _extensions: { ".ts": (module: CommonJsModule, file: string) => unknown };
 };
 
@@ -40,7 +40,6 @@ export function registerTsx(): () => Promise<void> {
 /** tsx decides whether its hooks run in this thread. Otherwise they run in one whose clock is real. */
 function registerModulesWithRealClock(): () => unknown {
   const { registerHooks } = node;
-  if (registerHooks === undefined) return registerModules();
   node.registerHooks = (hooks) => registerHooks({ ...hooks, load: withRealClock(hooks.load) });
   try {
     return registerModules();

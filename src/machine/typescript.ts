@@ -1,10 +1,7 @@
-import { constants, existsSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { sep } from "node:path";
+import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { describeThrown } from "../base/errors/thrown.ts";
 import { appFlags } from "../base/system/app-flags.ts";
-import { isAccessible } from "../base/system/is-accessible.ts";
 import { isSource, ownModule } from "../home.ts";
 
 // tsx loads a module of the user if that is TypeScript or the app runs under tsx. The choice does not depend on what
@@ -21,8 +18,6 @@ const isOwnThread = (workerData as Partial<typeof OWN_THREAD> | null | undefined
  */
 export async function withLoader<T>(href: string, leftOut: readonly string[], load: () => Promise<T>): Promise<T> {
   if (!needsTsx(href, leftOut)) return load();
-  // tsx throws if it cannot create the folder of its cache.
-  if (!isAccessible(tmpdir() + sep, constants.W_OK)) process.env["TSX_DISABLE_CACHE"] = "1";
   const { registerTsx } = await importTsx();
   const unregister = registerTsx();
   try {

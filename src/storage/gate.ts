@@ -96,7 +96,7 @@ export async function takeGate(words: Int32Array, index: number, timeoutMs: numb
     while (!takeOrRequest(words, index)) {
       const left = deadline - performance.now();
       if (left <= 0) return withdraw(words, index);
-      const waiting = waitAsync(words, index, GateState.wanted, left);
+      const waiting = Atomics.waitAsync(words, index, GateState.wanted, left);
       if (waiting.async) await waiting.value;
     }
     return true;
@@ -117,17 +117,6 @@ export function takeGateSync(words: Int32Array, index: number, deadlineMs: numbe
   }
   return true;
 }
-
-/** Node has had `waitAsync` since version 16, but TypeScript declares it only from es2024 on. */
-interface AsyncWait {
-  waitAsync(
-    words: Int32Array,
-    index: number,
-    value: number,
-    timeoutMs: number,
-  ): { readonly async: false } | { readonly async: true; readonly value: Promise<"ok" | "timed-out"> };
-}
-const { waitAsync } = Atomics as unknown as AsyncWait;
 
 function enter(words: Int32Array, index: number): void {
   const found = Atomics.compareExchange(words, index, GateState.free, GateState.held);

@@ -6,7 +6,7 @@ import type { PeerId } from "../../raft/message.ts";
 // The channels of node:diagnostics_channel that flotilla publishes on. diagnostics.ts has the types of their messages.
 
 const events = channel("flotilla:event");
-const proposals = tracingChannel<unknown, object>("flotilla:propose");
+const proposals = tracingChannel<object>("flotilla:propose");
 
 /** Publishes an event of a supervisor, if the channel has subscribers. */
 export function publishEvent(supervisor: object, event: ClusterEvent): void {

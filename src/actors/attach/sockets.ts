@@ -28,7 +28,7 @@ export class Sockets {
     const { results, errors } = await askAll(directories, (directory) => this.#listen(directory));
     if (results.length > 0 || directories.length === 0) return;
     const advice = "the directory must be writable, on a file system that supports Unix domain sockets";
-    const flag = process.permission === undefined ? "" : ". From Node.js 25 on, --permission also needs --allow-net";
+    const flag = process.permission === undefined ? "" : ". With --permission it also needs --allow-net";
     const message = `attach: cannot create a socket in ${directories.join(", ")}; ${advice}${flag}`;
     throw new RaftError("ERR_STORAGE_FAILED", message, { cause: errors[0] });
   }

@@ -1,5 +1,4 @@
 import { crc32 } from "../../base/bytes/crc32.ts";
-import { getOrInsert } from "../../base/group.ts";
 import { markIn } from "../../machine/versions.ts";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";
 import {
@@ -197,11 +196,11 @@ export class Digests {
   }
 
   of(data: Uint8Array): Digest {
-    return getOrInsert(this.#bytes, data, () => ({ bytes: data.byteLength, crc: crc32(data) }));
+    return this.#bytes.getOrInsertComputed(data, () => ({ bytes: data.byteLength, crc: crc32(data) }));
   }
 
   ofEntries(batch: Batch): Uint8Array {
-    return getOrInsert(this.#entries, batch, () => digestEntries(batch));
+    return this.#entries.getOrInsertComputed(batch, () => digestEntries(batch));
   }
 
   /** @param whole whether to copy the bytes, too. */

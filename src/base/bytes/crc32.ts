@@ -19,8 +19,7 @@ for (let bit = 128, remainder = 1; bit > 0; bit >>= 1) {
 }
 
 /**
- * The CRC-32 of bytes, or of a text in UTF-8, as an unsigned integer. Short arrays never reach zlib. For some empty ones,
- * that of Node.js 20 returns 0 instead of the initial value.
+ * The CRC-32 of bytes, or of a text in UTF-8, as an unsigned integer. Short arrays never reach zlib.
  * @param initial the checksum of the preceding data.
  */
 export function crc32(data: Uint8Array | string, initial = 0): number {

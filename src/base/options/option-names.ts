@@ -61,6 +61,11 @@ export function strictOptions<Options>(prefix: string, table: NamesOf<Options>) 
 
 export type OptionNames = ReturnType<typeof strictOptions>;
 
+type OptionsSchema<Entries extends v.ObjectEntries> = v.GenericSchema<
+  unknown,
+  v.InferOutput<v.ObjectSchema<Entries, string>>
+> & { readonly entries: Entries };
+
 /**
  * The schema of options that are converted, or have defaults. It refuses unknown names, including inherited ones.
  * @param prefix see {@link strictOptions}.
@@ -70,7 +75,7 @@ export function optionsObject<Entries extends v.ObjectEntries>(
   prefix: string,
   entries: Entries,
   expected = "an object with options",
-) {
+): OptionsSchema<Entries> {
   const known = new Set(Object.keys(entries));
   const checkNames = (input: unknown) => {
     for (let one = input; isObject(one); one = Object.getPrototypeOf(one)) refuseUnknownNames(prefix, one, known);

@@ -7,7 +7,7 @@ const WITHOUT = "set verify: false and scrub: false, use no archive, and take ba
 export function obstacleToFork(): RaftError | undefined {
   const needs = "reading a store needs a child process";
   // `fork` would run the app's own code, whichever module it is given.
-  if (process.getBuiltinModule?.("node:sea")?.isSea()) {
+  if (process.getBuiltinModule("node:sea")?.isSea()) {
     const message = `${needs}, which a single executable application cannot start. Run the app with node; or ${WITHOUT}`;
     return new RaftError("ERR_BUNDLED", message);
   }

@@ -62,7 +62,7 @@ export function isRevoked(socket: TLSSocket, serials: ReadonlySet<bigint>, cas: 
   const listed = chainOf(socket.getPeerCertificate(true)).filter(isListed);
   if (listed.length === 0) return false;
   if (listed.some(({ raw }) => !cas.some((ca) => equalBytes(ca.raw, raw)))) return true;
-  // Only this call tells whether the client sent the CA. It comes last, since it leaks the chain's memory in Node 20.
+  // Only this call tells whether the client sent the CA.
   return chainOf(socket.getPeerX509Certificate()).some(isListed);
 }
 

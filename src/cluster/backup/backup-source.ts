@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { isAnyArrayBuffer } from "node:util/types";
 import { invalidOption } from "../../base/options/invalid-option.ts";
 
-/** The path of a backup, or its bytes. On Node.js 20, the web stream of a file yields `ArrayBuffer`s. */
+/** The path of a backup, or its bytes. */
 export type BackupSource = string | AsyncIterable<Uint8Array | ArrayBuffer>;
 
 /** @throws RaftError `ERR_INVALID_OPTION` if the source is not iterable, as a `Blob` or a `Response`. */

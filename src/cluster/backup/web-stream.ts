@@ -5,8 +5,8 @@ import { invalidOption } from "../../base/options/invalid-option.ts";
 
 /**
  * Wraps a web stream, or the writable side of a web transform, and returns any other stream as it is. `pipeline` cannot
- * write to a web stream twice, since it keeps the lock. `Writable.fromWeb` throws an uncaught error on Node.js 20 if a
- * batch of writes fails.
+ * write to a web stream twice, since it keeps the lock. With `Writable.fromWeb`, an abort would wait for a pending
+ * write, which may never end.
  * @throws RaftError `ERR_INVALID_OPTION` for something that is only like a stream, such as a file handle.
  */
 export function asNodeStream(target: Writable | WritableStream): Writable {

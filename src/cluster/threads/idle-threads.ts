@@ -106,7 +106,7 @@ class PooledRun extends EventEmitter implements ThreadLease {
     this.#worker = worker;
     this.#port = port;
     this.threadId = worker.threadId;
-    this.postMessage = (message, transfer) => port.postMessage(enclose(message), transfer);
+    this.postMessage = (message, transfer) => port.postMessage(enclose(message), transfer as ArrayBuffer[]);
     // It is the worker that keeps the parent alive.
     port.on("message", this.#receive).unref();
   }

@@ -10,7 +10,7 @@ export class Parent {
   }
 
   send(message: unknown, transfer?: readonly Transferable[]): void {
-    this.#port.postMessage(enclose(message), transfer);
+    this.#port.postMessage(enclose(message), transfer as Transferable[]);
   }
 
   /** Calls `listener` from the event loop with each message. That keeps the thread alive. */

@@ -2,8 +2,7 @@ import { RaftError } from "../../base/errors/errors.ts";
 import { descriptorShortage } from "./shortage.ts";
 
 /**
- * Runs an `import()` in a thread that outlives its failure. Node.js 20 remembers a module that it could not read, so an
- * attempt without free file descriptors would make every later one fail too.
+ * Runs an `import()`, unless file descriptors are short. Node.js would report that as an invalid `package.json`.
  * @throws RaftError `ERR_STORAGE_FAILED` instead of such an attempt; what `load` throws.
  */
 export async function lazyImport<Module>(load: () => Promise<Module>): Promise<Module> {

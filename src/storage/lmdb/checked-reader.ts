@@ -1,5 +1,4 @@
 import { invariant } from "../../base/errors/errors.ts";
-import { getOrInsert } from "../../base/group.ts";
 import { BATCH_HEADER_BYTES, batchHeader } from "../../raft/entry.ts";
 import { placeKey, type ValueLocation } from "../journal/value-locations.ts";
 import { isIntact, isIntactInPlace } from "../tables/codec.ts";
@@ -148,7 +147,7 @@ export class CheckedReader implements ReadableRecords {
 
   #tree(table: TableName): CheckedTree {
     invariant(this.#file.version === this.#version, outdated);
-    return getOrInsert(this.#trees, table, () => {
+    return this.#trees.getOrInsertComputed(table, () => {
       const check: RecordCheck = table === "log" ? (record, log) => this.#isBatch(record, log) : CHECKS[table];
       return new CheckedTree(this.#file, treeIn(this.#file, table), check);
     });

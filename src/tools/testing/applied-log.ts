@@ -1,4 +1,3 @@
-import { getOrInsert } from "../../base/group.ts";
 import { isEqual } from "../../base/is-equal.ts";
 import type { AppliedEntry } from "../../cluster/monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -155,7 +154,7 @@ export class AppliedLog {
 
   #peer(peer: PeerId): Reached {
     const fresh = () => ({ incarnation: 0, lastApplied: 0, highest: 0, installed: new Set<number>() });
-    return getOrInsert(this.#reached, peer, fresh);
+    return this.#reached.getOrInsertComputed(peer, fresh);
   }
 }
 

@@ -1,8 +1,8 @@
 import { BlockList, isIP } from "node:net";
 import { unlessThrown } from "../../../base/errors/thrown.ts";
 
-// Reads the standard variables for a proxy, as curl does. Node.js 20 has no support for them, and the package
-// proxy-from-env matches neither subdomains nor ranges of addresses.
+// Reads the standard variables for a proxy, as curl does. Neither Node.js nor the package proxy-from-env matches a
+// range of addresses such as 10.0.0.0/8.
 
 /** Where a request goes. The protocol ends with a colon. */
 export interface Target {

@@ -82,17 +82,16 @@ export function parseDate(text: string): Date {
 
 export function parseJson(text: string): unknown {
   let value: unknown;
+  const numbers: string[] = [];
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(text, (_key, parsed: unknown, { source = "" }: { source?: string } = {}) => {
+      if (typeof parsed === "number") numbers.push(source);
+      return parsed;
+    });
   } catch (error) {
     throw new HttpError(400, `This is not JSON: ${messageOf(error)}. A text needs straight double quotes, as in "A7".`);
   }
-  // Node.js 20 does not give a reviver the source of a number.
-  const rounded = text
-    .replace(/\\./g, "")
-    .replace(/"[^"]*"/g, "")
-    .match(/-?\d[\d.eE+-]*/g)
-    ?.find(isTooLarge);
+  const rounded = numbers.find(isTooLarge);
   if (rounded !== undefined) throw expected("a number that needs no rounding", rounded);
   return value;
 }

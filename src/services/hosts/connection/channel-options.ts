@@ -31,8 +31,6 @@ export function hasBulkWindow(grpc: object): boolean {
 
 /** The TLS server name for a member that is known by its IP address. RFC 6761 reserves the domain. */
 const NO_SERVER_NAME = "etcd.invalid";
-/** Whether Node.js throws for an IP address as the TLS server name. Before 25 it only warns (DEP0123). */
-const REFUSES_ADDRESS = Number.parseInt(process.versions.node, 10) >= 25;
 
 /** The arguments for the gRPC client of one member. */
 export interface Channel {
@@ -46,11 +44,10 @@ export function channelTo(grpc: typeof Grpc, address: string, { credentials }: E
   const { rootCertificate, privateKey, certChain } = credentials;
   const [root, key, chain] = [rootCertificate, privateKey, certChain].map((pem) => pem && Buffer.from(pem));
   const host = address.replace(/^\[|\]?:\d+$/g, "");
-  if (isIP(host) === 0 || !REFUSES_ADDRESS) {
-    return { credentials: grpc.credentials.createSsl(root, key, chain), options: OPTIONS };
-  }
-  // grpc-js always sends a server name, so it gets a placeholder, and the certificate is checked against the address.
-  // This is a last resort: a proxy that selects its certificate by name presents its default one for the placeholder.
+  if (isIP(host) === 0) return { credentials: grpc.credentials.createSsl(root, key, chain), options: OPTIONS };
+  // Node.js refuses an IP address as the server name, and grpc-js always sends one. So it gets a placeholder, and the
+  // certificate is checked against the address.
+  // A proxy that selects its certificate by name presents its default one for the placeholder.
   return {
     credentials: grpc.credentials.createSsl(root, key, chain, {
       checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),

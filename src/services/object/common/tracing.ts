@@ -6,16 +6,16 @@ export type ObjectDiagnostic = { readonly result?: unknown; readonly error?: unk
   | { readonly kind: "task"; readonly queue: string; readonly key: string; readonly attempt: number }
 );
 
-const channel = tracingChannel<unknown, ObjectDiagnostic>("flotilla:object");
+const channel = tracingChannel<ObjectDiagnostic>("flotilla:object");
 
 export function isTraced(): boolean {
-  return Reflect.get(channel, "hasSubscribers") === true;
+  return channel.hasSubscribers;
 }
 
 export function tracePromise<Result>(message: ObjectDiagnostic, work: () => Promise<Result>): Promise<Result> {
-  return isTraced() ? (channel.tracePromise(work, message) as unknown as Promise<Result>) : work();
+  return isTraced() ? channel.tracePromise(work, message) : work();
 }
 
 export function traceSync<Result>(message: ObjectDiagnostic, work: () => Result): Result {
-  return isTraced() ? (channel.traceSync(work, message) as unknown as Result) : work();
+  return isTraced() ? channel.traceSync(work, message) : work();
 }

@@ -40,12 +40,11 @@ export class TrackedMap extends Map<unknown, unknown> {
     return this;
   }
 
-  /** Later versions of Node have this method and the next. */
-  getOrInsert(key: unknown, value: unknown): unknown {
+  override getOrInsert(key: unknown, value: unknown): unknown {
     return this.getOrInsertComputed(key, () => value);
   }
 
-  getOrInsertComputed(key: unknown, make: (key: unknown) => unknown): unknown {
+  override getOrInsertComputed(key: unknown, make: (key: unknown) => unknown): unknown {
     if (!this.has(key)) this.set(key, make(key));
     return this.get(key);
   }

@@ -119,7 +119,7 @@ function setMethods() {
   const algebra = ["union", "intersection", "difference", "symmetricDifference", "isSubsetOf", "isDisjointFrom"];
   return {
     ...shared,
-    ...Object.fromEntries(algebra.filter((name) => name in Set.prototype).map((name) => [name, ofCopy(name)])),
+    ...Object.fromEntries(algebra.map((name) => [name, ofCopy(name)])),
     [Symbol.iterator]: shared.values,
     add(this: AnySet, item: unknown): AnySet {
       if (!this.has(item)) observers.get(this)?.onWrite(item);

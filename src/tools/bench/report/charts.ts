@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group.ts";
 import type { BenchResult } from "../harness/document.ts";
 import { distributions } from "./distributions.ts";
 import { divide, linesOf } from "./lines.ts";
@@ -40,7 +39,7 @@ export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
   const supported = all.map(supportedPart);
   const results = supported.filter(isCharted);
   const of = (name: string) => results.filter(({ bench }) => bench === name);
-  const others = groupBy(
+  const others = Map.groupBy(
     supported.filter((result) => !isCharted(result)),
     ({ bench }) => bench,
   );
@@ -54,7 +53,7 @@ export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
     ...growthCurves(results).flatMap(divide),
     ...restarts(results).flatMap(divide),
     ...distributions(of("throughput"), "Latencies in a closed loop", "commands"),
-    ...others.flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`)),
+    ...[...others].flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`)),
   ];
   const contestants = [...new Set(of("versus").map(({ series }) => series))];
   return charts.flatMap((chart) => {
@@ -79,13 +78,15 @@ function overOutstanding(results: readonly BenchResult[]): Chart[] {
       parameters["outstanding"] !== undefined &&
       parameters["operation"] !== "read",
   );
-  const groups = groupBy(found, ({ parameters }) => {
+  const groups = Map.groupBy(found, ({ parameters }) => {
     const { peers = 3, bytes = "?", durability = "disk" } = parameters;
     return `${peers} peers, ${bytes} B, durability "${durability}"`;
   });
   // Beside curves, a chart of single points would only clutter the report.
-  const curves = groups.filter(([, members]) => new Set(members.map((one) => one.parameters["outstanding"])).size > 1);
-  return (curves.length > 0 ? curves : groups).flatMap(([group, members]) => {
+  const curves = [...groups].filter(
+    ([, members]) => new Set(members.map((one) => one.parameters["outstanding"])).size > 1,
+  );
+  return (curves.length > 0 ? curves : [...groups]).flatMap(([group, members]) => {
     const plot = {
       over: "outstanding",
       // flotilla is measured by several benchmarks and gets a line for each.
@@ -112,7 +113,8 @@ function overOutstanding(results: readonly BenchResult[]): Chart[] {
 function ownMachine(results: readonly BenchResult[]): Chart[] {
   const nameOf = ({ parameters }: BenchResult) =>
     `peers ${parameters["peers"]}, durability ${parameters["durability"]}`;
-  return groupBy(results, ({ parameters }) => String(parameters["calls"])).flatMap(([calls, own]) => {
+  const groups = Map.groupBy(results, ({ parameters }) => String(parameters["calls"]));
+  return [...groups].flatMap(([calls, own]) => {
     const chart = (what: string, unit: string, figures: readonly string[]): Chart => ({
       title: `${what} of your state machine over outstanding ${calls}`,
       x: logAxis(`${calls} outstanding`),
@@ -159,7 +161,8 @@ function growthCurves(results: readonly BenchResult[]): Chart[] {
     clients: "clients",
   };
   const found = results.filter(({ bench, parameters }) => bench === "growth" && parameters["size"] !== undefined);
-  return groupBy(found, ({ parameters }) => String(parameters["part"])).flatMap(([part, members]) => {
+  const groups = Map.groupBy(found, ({ parameters }) => String(parameters["part"]));
+  return [...groups].flatMap(([part, members]) => {
     const x: Axis = { label: units[part] ?? part, scale: part === "peers" ? "linear" : "log" };
     const plot = { over: "size", known: part === "clients" ? ["series", "outstanding"] : ["series"] };
     const cpu = linesOf(members, { ...plot, figures: ["CPU µs a command"], nameOf: ({ series }) => series });

@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group.ts";
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { incidentKinds } from "../harness/incidents.ts";
 import { distinctionsAmong } from "./names.ts";
@@ -24,7 +23,7 @@ export interface Plot {
 export function linesOf(results: readonly BenchResult[], plot: Plot): Line[] {
   const distinctionsOf = distinctionsAmong(results, [plot.over, ...plot.known]);
   const nameOf = (result: BenchResult) => [plot.nameOf(result), ...distinctionsOf(result)].join(", ");
-  return groupBy(results, nameOf).map(([name, own]) => ({
+  return Array.from(Map.groupBy(results, nameOf), ([name, own]) => ({
     name,
     remark: incidentKinds(own),
     contestant: own.find(({ bench }) => bench === "versus")?.series,

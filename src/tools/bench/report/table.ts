@@ -1,4 +1,3 @@
-import { groupBy } from "../../../base/group.ts";
 import { foldWords, splitTable, transpose } from "../../text/table.ts";
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { short } from "../harness/figures.ts";
@@ -33,9 +32,9 @@ export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
     const model = all.slice(0, all.indexOf(result) + 1).findLast(isModel) ?? all.find(isModel);
     return `${shapeOf(result)}\n${Object.keys(model?.figures ?? {})[0]}`;
   };
-  return groupBy(all, kindOf).map(([, results]) => ({
+  return Array.from(Map.groupBy(all, kindOf).values(), (results) => ({
     // The rivals of one load are neighbours, in whichever order they were measured.
-    results: groupBy(results, ({ parameters }) => JSON.stringify(parameters)).flatMap(([, rivals]) => rivals),
+    results: [...Map.groupBy(results, ({ parameters }) => JSON.stringify(parameters)).values()].flat(),
     labels: labelsOf(results),
     figures: figureNames(results).map((name) => figureColumn(name, results)),
   }));

@@ -1,6 +1,5 @@
-import Module, { createRequire, register } from "node:module";
+import Module, { createRequire, type ResolveFnOutput, type ResolveHookContext } from "node:module";
 import { isObject } from "../../../base/is-object.ts";
-import { asModule } from "../../../cluster/threads/loader.ts";
 import { withLoader } from "../../../machine/typescript.ts";
 import { hosts } from "../../testing/globals/host.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
@@ -11,11 +10,8 @@ import type { Actor, Sandbox } from "./sandbox.ts";
 import { withLines } from "./solution-lines.ts";
 import { placeOfSyntaxError } from "./syntax-error.ts";
 
-type Found = { readonly url: string };
-type Hook = (name: string, context: { parentURL?: string }, next: (name: string, context: object) => Found) => unknown;
 type Exports = { readonly [name: string]: unknown; readonly default?: unknown };
 
-const { registerHooks } = Module as { registerHooks?: (hooks: { resolve?: Hook; load?: Hook }) => unknown };
 const { cache } = createRequire(import.meta.url);
 let loads = 0;
 /** The files that this thread has loaded before. */
@@ -64,11 +60,8 @@ async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, ac
   });
 }
 
-/**
- * Passes the query of a solution's URL on to the solution's own files, so that these are evaluated again too. This
- * function is sent to the loader as text.
- */
-function withRun(specifier: string, { parentURL = "" }, found: Found): Found {
+/** Passes the query of a solution's URL on to the solution's own files, so that these are evaluated again too. */
+function withRun(specifier: string, { parentURL = "" }: ResolveHookContext, found: ResolveFnOutput): ResolveFnOutput {
   const run = /[?&]lab-run=(\d+)/.exec(parentURL)?.[1];
   const isOwn =
     found.url.startsWith("file:") && !found.url.includes("/node_modules/") && !/^flotilla\b/.test(specifier);
@@ -78,19 +71,18 @@ function withRun(specifier: string, { parentURL = "" }, found: Found): Found {
   return { ...found, url: url.href };
 }
 
-/** Node.js 26 deprecates `register`, and 20 has nothing else. */
 function hookResolution(): void {
-  const resolve: Hook = (name, context, next) => withRun(name, context, moduleHook.onResolve(next(name, context)));
-  if (registerHooks) registerHooks({ resolve });
-  else register(asModule(`export const resolve = async (s, c, next) => (${withRun})(s, c, await next(s, c))`));
+  Module.registerHooks({
+    resolve: (name, context, next) => withRun(name, context, moduleHook.onResolve(next(name, context))),
+  });
 }
 
 /**
- * Runs the synchronous loaders that are registered so far outside the sandbox. tsx sets a timer when it misses its cache,
+ * Runs the synchronous loaders that are registered so far outside the sandbox. tsx works on files when it misses its cache,
  * which would otherwise count as the solution's, and make two runs with one seed differ.
  */
 function keepLoadersOutside(): void {
-  registerHooks?.({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
+  Module.registerHooks({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
 }
 
 /** The loader's error, with its place and advice. */

@@ -1,4 +1,3 @@
-import { getOrInsert } from "../../../base/group.ts";
 import { isEqual } from "../../../base/is-equal.ts";
 import { inspectShort } from "../../testing/inspect-short.ts";
 import type { AppendEntriesArgs, InstallSnapshotArgs, RequestVoteArgs } from "../../testing/lab-solution.ts";
@@ -307,7 +306,7 @@ export class Monitor {
 
   #promisesOf(peer: number): Promises {
     const fresh = () => ({ term: 0, votes: new Map(), granted: [], kept: this.#logs.origin, keptSince: 0, heard: 0 });
-    return getOrInsert(this.#promises, peer, fresh);
+    return this.#promises.getOrInsertComputed(peer, fresh);
   }
 }
 

@@ -1,6 +1,5 @@
 // Finds a leader or a candidate that does nothing because it awaits a reply. A lost call takes up to 7 s to fail.
 
-import { getOrInsert } from "../../../base/group.ts";
 import type { LabEvent, Reply, Request, Role } from "./events.ts";
 import { seconds } from "./rows.ts";
 import { extraFields, REQUESTS } from "./shapes.ts";
@@ -58,7 +57,7 @@ function tenuresOf({ events, now }: Scope): Tenure[] {
   const calls = new Map<number, Call>();
   // A role is noted after the step in which it began, and so after its first requests.
   const byTerm = new Map<string, Call[]>();
-  const callsOf = (peer: number, term: number) => getOrInsert(byTerm, `${peer}/${term}`, () => []);
+  const callsOf = (peer: number, term: number) => byTerm.getOrInsertComputed(`${peer}/${term}`, () => []);
   for (const event of events) {
     if (event.kind === "request") {
       const call = { ...event, sentAt: event.at, answeredAt: now };

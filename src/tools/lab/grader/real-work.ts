@@ -3,7 +3,6 @@ import crypto from "node:crypto";
 import dns from "node:dns";
 import fs from "node:fs";
 import { Socket } from "node:net";
-import { Worker } from "node:worker_threads";
 import zlib from "node:zlib";
 import { queueMicrotask } from "../../../timers.ts";
 import { intercept } from "../../testing/globals/replace.ts";
@@ -102,10 +101,9 @@ export function interceptRealWork(find: FindPeer): void {
   refuse(Socket.prototype, ["connect"], of("net"));
   refuse(globalThis, ["fetch"], () => "fetch()");
   for (const owner of [dns, dns.promises]) refuse(owner, ["lookup"], of("dns"));
-  // `import()` is no function, but it reaches the module hook of load.ts, either in this thread or by a message.
+  // `import()` is no function, but it reaches the module hook of load.ts.
   const isImport = () => String(traced().stack).includes("importModuleDynamically");
   refuse(moduleHook, ["onResolve"], () => "import()", isImport);
-  refuse(Worker.prototype, ["postMessage"], () => "import()", isImport);
   for (const owner of [fs, fs.promises]) {
     refuse(owner, ["read", "readFile", "createReadStream"], of("fs"));
     for (const name of [...asynchronous(fs), "createWriteStream"]) watchFileWork(owner, name, find);

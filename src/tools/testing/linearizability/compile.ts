@@ -1,4 +1,3 @@
-import { getOrInsert } from "../../../base/group.ts";
 import type { Operation } from "../history.ts";
 import { type Model, type NarrowModel, UNKNOWN } from "./model.ts";
 import { valueKey } from "./value-key.ts";
@@ -51,7 +50,7 @@ export function compile<Input, Output>(
     const isByEffect = output === UNKNOWN && narrow.effectKey !== undefined;
     const key = isByEffect ? narrow.effectKey?.(input) : keyOf(at, input, output);
     if (key === undefined) return [];
-    const kind = getOrInsert(kindOf, key, () => kinds.push({ input, output }) - 1);
+    const kind = kindOf.getOrInsertComputed(key, () => kinds.push({ input, output }) - 1);
     const end = output === UNKNOWN ? Number.POSITIVE_INFINITY : (operation.return ?? Number.POSITIVE_INFINITY);
     return [{ at, call, return: end, kind }];
   });

@@ -24,7 +24,6 @@ import type { Packet } from "../../../actors/transport/wire.ts";
 import { errorData } from "../../../base/errors/error-data.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { unlessThrown } from "../../../base/errors/thrown.ts";
-import { getOrInsert } from "../../../base/group.ts";
 import { sleep } from "../../../base/time/clock.ts";
 import type { Call } from "../../../cluster/client/call.ts";
 import { aborted } from "../../../cluster/client/call-errors.ts";
@@ -548,7 +547,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   #stream(name: string): Stream {
-    return getOrInsert(this.#streams, name, () =>
+    return this.#streams.getOrInsertComputed(name, () =>
       orderedStream(this.#world.queue, () => this.#draw.between(LATENCY_MS)),
     );
   }
