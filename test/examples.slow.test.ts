@@ -332,8 +332,8 @@ test("the auction streams a lot until its deadline, and stops while a browser is
 });
 
 describe("the state machine of the guide", () => {
-  test("can be restored from a snapshot that was read while further commands were applied", () => {
-    fc.assert(
+  test("can be restored from a snapshot that was read while further commands were applied", async () => {
+    await fc.assert(
       fc.property(commands, commands, fc.integer({ min: 1, max: 50 }), (before, after, size) => {
         const machine = new Inventory();
         applyAll(machine, before);

@@ -27,7 +27,7 @@ it("drops nothing while a reader is waiting, however many values come at once", 
 
 it("returns every value once and in order if it has no limit", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.constantFrom("push", "pull")), async (steps) => {
+    fc.property(fc.array(fc.constantFrom("push", "pull")), async (steps) => {
       const queue = new AsyncQueue<number>(() => {});
       const pulled: Promise<IteratorResult<number, undefined>>[] = [];
       let pushed = 0;

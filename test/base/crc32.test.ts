@@ -6,9 +6,9 @@ import { keyBytes, transientKeyBytes } from "../../src/storage/lmdb/machine-keys
 
 const keys = fc.oneof(fc.string({ maxLength: 300, size: "max" }), fc.string({ unit: "binary" }));
 
-test("the checksum of an array or a text is that of zlib", () => {
+test("the checksum of an array or a text is that of zlib", async () => {
   const arrays = fc.uint8Array({ minLength: 1, maxLength: 200, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(arrays, keys), fc.nat(2 ** 32 - 1), (data, initial) => {
       expect(crc32(data)).toBe(zlibCrc32(data));
       expect(crc32(data, initial)).toBe(zlibCrc32(data, initial));
@@ -22,9 +22,9 @@ test("empty data leaves a running checksum as it is", () => {
   for (const data of empty) expect(crc32(data, 77)).toBe(77);
 });
 
-test("the checksum of a record is that of zlib", () => {
+test("the checksum of a record is that of zlib", async () => {
   const values = fc.uint8Array({ minLength: 5, maxLength: 300, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(2 ** 32 - 1), keys, values, fc.nat(4), (initial, key, value, from) => {
       expect(keyedChecksum(initial, key, value, from)).toBe(zlibCrc32(value.subarray(from), zlibCrc32(key, initial)));
     }),
@@ -32,6 +32,6 @@ test("the checksum of a record is that of zlib", () => {
   );
 });
 
-test("a transient key has the bytes of a lasting one", () => {
-  fc.assert(fc.property(keys, (key) => keyBytes(key).equals(transientKeyBytes(key))));
+test("a transient key has the bytes of a lasting one", async () => {
+  await fc.assert(fc.property(keys, (key) => keyBytes(key).equals(transientKeyBytes(key))));
 });

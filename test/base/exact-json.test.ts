@@ -15,19 +15,19 @@ test.each(["9007199254740993", "-9007199254740993", "9007199254740993.0", "1e22"
   },
 );
 
-test("a large number does not change how the values beside it are read", () => {
+test("a large number does not change how the values beside it are read", async () => {
   const property = fc.property(fc.json(), (json) => {
     const text = `[1e22,{"__proto__":${json}}]`;
     expect(JSON.stringify(parseExactJson(text, Number))).toBe(JSON.stringify(JSON.parse(text)));
   });
-  fc.assert(property, SEEDED);
+  await fc.assert(property, SEEDED);
 });
 
-test("the extent of a value ignores the brackets and quotes in its strings", () => {
+test("the extent of a value ignores the brackets and quotes in its strings", async () => {
   const property = fc.property(fc.string({ unit: fc.constantFrom(...'{}[]"\\a') }), (string) => {
     const value = JSON.stringify({ [string]: [[string], {}] });
     expect(extentOf(`{}${value}[[[[`, 2)).toEqual({ end: 2 + value.length, depth: 3 });
     expect(extentOf(value.slice(0, -1), 0).end).toBe(value.length - 1);
   });
-  fc.assert(property, SEEDED);
+  await fc.assert(property, SEEDED);
 });

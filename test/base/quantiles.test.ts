@@ -8,9 +8,9 @@ describe("quantile", () => {
     expect([0, 0.2, 0.21, 0.5, 0.99, 1].map((part) => quantile(values, part))).toEqual([1, 1, 2, 3, 5, 5]);
   });
 
-  test("is one of the values, and at least the given part of them is not greater", () => {
+  test("is one of the values, and at least the given part of them is not greater", async () => {
     const numbers = fc.array(fc.double({ noNaN: true }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(numbers, fc.double({ min: 0, max: 1, noNaN: true }), (values, part) => {
         const found = quantile(values, part);
         expect(values).toContain(found);

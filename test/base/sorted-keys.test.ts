@@ -9,10 +9,10 @@ test("strings are ordered by their UTF-16 code units, and no two sets share keys
   expect(sortedKeysOf().keysArray()).toEqual([]);
 });
 
-test("numbers are listed as from a sorted array, and a clone keeps its keys whatever is added and removed", () => {
+test("numbers are listed as from a sorted array, and a clone keeps its keys whatever is added and removed", async () => {
   const step = fc.record({ key: fc.nat(3_000), removed: fc.oneof(fc.constant(0), fc.nat(3), fc.nat(200)) });
   const rounds = fc.array(fc.array(step, { maxLength: 100, size: "max" }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(rounds, fc.nat(3_000), fc.nat(600), (rounds, from, limit) => {
       const twin = new Set(Array.from({ length: 2_000 }, (_, at) => at));
       const keys = sortedKeysOf<number>();

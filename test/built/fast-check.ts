@@ -6,4 +6,3 @@ import { inject } from "vitest";
 fc.configureGlobal({ seed: inject("seed") });
 
 export * from "fast-check";
-export default fc;

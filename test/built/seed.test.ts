@@ -35,6 +35,6 @@ test("a range in FLOTILLA_TEST_SEED replaces the seeds of a test with one case f
   expect(() => seeds(2, 7, { FLOTILLA_TEST_SEED: "5-3" })).toThrow('got "5-3"');
 });
 
-test("property tests use the seed", () => {
-  expect(fc.readConfigureGlobal().seed).toBe(inject("seed"));
+test("property tests use the seed", async () => {
+  await expect(fc.assert(fc.property(fc.nat(), () => false))).rejects.toThrow(`seed: ${inject("seed")},`);
 });

@@ -35,12 +35,12 @@ test("a character that takes two columns of the terminal counts as two", () => {
   expect(alignRows(rows, "left")).toEqual(["注文  3", "mail  4"]);
 });
 
-test("every table fits that has room for its labels and a value, and has each value whole", () => {
+test("every table fits that has room for its labels and a value, and has each value whole", async () => {
   const lengths = fc.integer({ min: 1, max: 12 }).chain((columns) => {
     const row = fc.array(fc.integer({ min: 6, max: 19 }), { minLength: columns, maxLength: columns });
     return fc.array(row, { minLength: 1, maxLength: 6 });
   });
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, fc.integer({ min: 1, max: 6 }), fc.integer({ min: 19, max: 150 }), (sizes, labels, room) => {
       const width = labels * 21 + room;
       const rows = sizes.map((row, y) => row.map((size, x) => `${y}:${x}`.padEnd(size, ".")));

@@ -42,8 +42,8 @@ const values = fc.letrec<{ value: unknown; list: unknown[]; record: Record<strin
 const deep = { a: { at: new Date(5), not: undefined }, b: [new Uint8Array(1)] };
 
 describe("encode and decode", () => {
-  test("a value is equal after it was encoded and decoded", () => {
-    fc.assert(
+  test("a value is equal after it was encoded and decoded", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         expect(decode(encode(value, "command", NO_LIMIT))).toStrictEqual(value);
       }),
@@ -83,8 +83,8 @@ describe("encode and decode", () => {
     }
   });
 
-  test("a value always has the same bytes, and later encodings do not change them", () => {
-    fc.assert(
+  test("a value always has the same bytes, and later encodings do not change them", async () => {
+    await fc.assert(
       fc.property(fc.array(values, { minLength: 2, maxLength: 40 }), (all) => {
         const kept = all.map((value) => encode(value, "query", NO_LIMIT));
         const copies = kept.map((bytes) => Uint8Array.from(bytes));
@@ -199,8 +199,8 @@ describe("encode and decode", () => {
     expect(reads).toBeLessThan(20_000);
   });
 
-  test("the early size check never estimates more bytes than a value takes", () => {
-    fc.assert(
+  test("the early size check never estimates more bytes than a value takes", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const size = encode(value, "command", NO_LIMIT).byteLength;
         expect(() => encode(value, "command", size)).not.toThrow();
@@ -222,8 +222,8 @@ describe("encode and decode", () => {
     expect(() => decode(bytes)).toThrow("are not a valid encoded value");
   });
 
-  test("a value that is cut off anywhere is refused, although other bytes follow it in the same buffer", () => {
-    fc.assert(
+  test("a value that is cut off anywhere is refused, although other bytes follow it in the same buffer", async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = encode([value, "end"], "command", NO_LIMIT);
         const whole = new Uint8Array(Buffer.concat([bytes, bytes]));
@@ -270,8 +270,8 @@ describe("encodeResults and decodeResults", () => {
     ),
   );
 
-  test("results and errors of commands are decoded in order", () => {
-    fc.assert(
+  test("results and errors of commands are decoded in order", async () => {
+    await fc.assert(
       fc.property(results, (all) => {
         expect(decodeResults(encodeResults(all))).toStrictEqual(all);
       }),
@@ -295,17 +295,17 @@ describe("encodeResults and decodeResults", () => {
   });
 });
 
-test("pack is encode without the checks", () => {
-  fc.assert(
+test("pack is encode without the checks", async () => {
+  await fc.assert(
     fc.property(values, (value) => {
       expect(Buffer.compare(pack(value), encode(value, "command", NO_LIMIT))).toBe(0);
     }),
   );
 });
 
-test("the headroom before each value can be filled without changing any value", () => {
+test("the headroom before each value can be filled without changing any value", async () => {
   const long = fc.integer({ min: 100, max: 40_000 }).map((length) => "x".repeat(length));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(values, long), { maxLength: 30 }), fc.integer({ min: 1, max: 40 }), (all, room) => {
       const ranges = all.map((value) => encodeWithHeadroom(room, value, "command", NO_LIMIT));
       for (const [at, { bytes, start }] of ranges.entries()) bytes.fill(at, start - room, start);

@@ -41,9 +41,9 @@ function isSame(bytes: Uint8Array | undefined, expected: Uint8Array | undefined)
 }
 
 describe("the encoder", () => {
-  test("leaves the requested gap between values that share a buffer", () => {
+  test("leaves the requested gap between values that share a buffer", async () => {
     const encoder = new Encoder();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(values, { maxLength: 10 }), fc.nat(20), (all, apart) => {
         const kept = all.map((value) => encoder.encodeRange(value, Number.POSITIVE_INFINITY, apart));
         kept.forEach((range, at) => {
@@ -56,9 +56,9 @@ describe("the encoder", () => {
     );
   });
 
-  test("writes the same bytes as msgpackr, for one value after the other", () => {
+  test("writes the same bytes as msgpackr, for one value after the other", async () => {
     const encoder = new Encoder();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(values, { maxLength: 10 }), (all) => {
         const packed = all.map((value) => Buffer.from(packr.pack(value)));
         const kept = all.map((value) => encoder.encode(value));

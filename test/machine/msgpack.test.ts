@@ -43,8 +43,8 @@ function amid(bytes: Uint8Array): Uint8Array {
 }
 
 describe("reading encoded bytes in place", () => {
-  test("finds the end of a plain value", () => {
-    fc.assert(
+  test("finds the end of a plain value", async () => {
+    await fc.assert(
       fc.property(plain, (value) => {
         const bytes = pack(value);
         expect(endOfPlain(amid(bytes), 3)).toBe(3 + bytes.byteLength);
@@ -69,8 +69,8 @@ describe("reading encoded bytes in place", () => {
     for (const other of [1, -1, null, [], {}, new Uint8Array(1)]) expect(textHead(amid(pack(other)), 3)).toBe(0);
   });
 
-  test("writes whole numbers up to 2^32 - 1 as the encoder does, and reads them", () => {
-    fc.assert(
+  test("writes whole numbers up to 2^32 - 1 as the encoder does, and reads them", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.constantFrom(0, 127, 128, 255, 256, 65_535, 65_536), fc.nat(2 ** 32 - 1)), (value) => {
         const bytes = amid(new Uint8Array(uintBytes(value)));
         const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);

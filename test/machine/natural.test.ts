@@ -187,9 +187,9 @@ describe("a generator as snapshot", () => {
     expect(answers).toMatchObject([{ code: "ERR_MACHINE_THREW", message: expect.stringContaining("not now") }]);
   });
 
-  it("keeps its bytes, however far it was read ahead", () => {
+  it("keeps its bytes, however far it was read ahead", async () => {
     const sizes = fc.array(fc.constantFrom(0, 1, 100, 16_000, 20_000, 70_000), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.nat(25), (lengths, ahead) => {
         const chunks = lengths.map((length, at) => new Uint8Array(length).fill(at));
         const view = new LiveView(chunks);
@@ -250,8 +250,8 @@ describe("the chunks of a restore", () => {
     return [...chunks, bytes.subarray(end)];
   }
 
-  it("are whole characters of a text", () => {
-    fc.assert(
+  it("are whole characters of a text", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(..."aß東😀")), cuts, (characters, lengths) => {
         const text = characters.join("");
         const chunks = [...inWholeCharacters(split(Buffer.from(text), lengths))];
@@ -260,8 +260,8 @@ describe("the chunks of a restore", () => {
     );
   });
 
-  it("have all binary bytes, in no more chunks", () => {
-    fc.assert(
+  it("have all binary bytes, in no more chunks", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), cuts, (bytes, lengths) => {
         const given = split(bytes, lengths);
         const chunks = [...inWholeCharacters(given)];

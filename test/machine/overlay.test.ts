@@ -50,8 +50,8 @@ describe("an overlay", () => {
     expect(() => [...reader.entries(JSON.parse(range))]).toThrow(`expected a string, got ${quoted}`);
   });
 
-  it("behaves like a map in which all writes of a command are either kept or undone", () => {
-    fc.assert(
+  it("behaves like a map in which all writes of a command are either kept or undone", async () => {
+    await fc.assert(
       fc.property(
         steps,
         fc.record({ prefix: fc.constantFrom("", "a", "b"), from: keys, to: fc.option(keys) }),
@@ -102,7 +102,7 @@ describe("an overlay", () => {
     );
   });
 
-  it("reads ranges like a map while their records are deleted, put again, restored and saved", () => {
+  it("reads ranges like a map while their records are deleted, put again, restored and saved", async () => {
     const keyOf = (at: number) => String(at).padStart(2, "0");
     const anyKey = fc.nat(59).map(keyOf);
     const action = fc.oneof(
@@ -115,7 +115,7 @@ describe("an overlay", () => {
       }),
     );
     const outcome = fc.constantFrom("kept", "kept", "kept", "undone", "undone", "saved");
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.array(action, { maxLength: 6 }), outcome), { maxLength: 10 }), (commands) => {
         let kept = new Map(Array.from({ length: 50 }, (_, at) => [keyOf(at + 5), 0]));
         const content = new Map([...kept].map(([key, value]) => [key, encode(value, "value", 100)]));
@@ -214,8 +214,8 @@ describe("an overlay", () => {
     expect(overlay.reader.get("k")).toBe("v");
   });
 
-  it("saves the same bytes for `putText` as for `put`", () => {
-    fc.assert(
+  it("saves the same bytes for `putText` as for `put`", async () => {
+    await fc.assert(
       fc.property(fc.oneof(texts, fc.string({ unit: "binary" })), (text) => {
         const [eager, lazy] = [new Overlay(tableOf(new Map())), new Overlay(tableOf(new Map()))];
         eager.change(

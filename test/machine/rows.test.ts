@@ -9,8 +9,8 @@ function copies(source: Iterable<Uint8Array>): number[][] {
 }
 
 describe("rows", () => {
-  test("are read from chunks that are cut anywhere", () => {
-    fc.assert(
+  test("are read from chunks that are cut anywhere", async () => {
+    await fc.assert(
       fc.property(rows, fc.array(fc.nat({ max: 9 })), (all, cuts) => {
         const bytes = Buffer.concat([...joinRows(all)]);
         const chunks: Uint8Array[] = [];
@@ -25,8 +25,8 @@ describe("rows", () => {
     );
   });
 
-  test("that are cut off anywhere are an error", () => {
-    fc.assert(
+  test("that are cut off anywhere are an error", async () => {
+    await fc.assert(
       fc.property(rows, fc.nat(), (all, where) => {
         const bytes = Buffer.concat([...joinRows([...all, new Uint8Array([1, 2, 3])])]);
         const ends = [0];

@@ -175,8 +175,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant("snapshot" as const), chunkBytes: fc.integer({ min: 1, max: 50 }) }),
 );
 
-test("commands are executed once and in order, even if they are sent again in any order between snapshots", () => {
-  fc.assert(
+test("commands are executed once and in order, even if they are sent again in any order between snapshots", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const table = new Table();
       const clients = [0, 1, 2].map((name) => ({ name, id: table.open(), sent: 0, results: [] as Applied[] }));

@@ -9,8 +9,8 @@ function contentOf(records: readonly Uint8Array[], machine: Uint8Array): Buffer 
 }
 
 describe("the content of a snapshot that arrives in parts", () => {
-  test("is the records of the sessions, followed by the bytes of the machine", () => {
-    fc.assert(
+  test("is the records of the sessions, followed by the bytes of the machine", async () => {
+    await fc.assert(
       fc.property(sessions, fc.uint8Array(), fc.integer({ min: 1, max: 40 }), (records, machine, size) => {
         const whole = contentOf(records, machine);
         const reader = new ContentReader();

@@ -11,9 +11,9 @@ describe("Figure 3: the properties that hold at every step, whatever happens", (
     { size: 5, runs: 200 },
   ])(
     "$size peers keep them in $runs random schedules of faults, and agree when the faults end",
-    ({ size, runs }) => {
+    async ({ size, runs }) => {
       const sums = { ...COUNTS };
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(fc.noBias(fc.nat(2 ** 30)), { minLength: 200, maxLength: 600, size: "max" }),
           (numbers) => {
@@ -24,7 +24,7 @@ describe("Figure 3: the properties that hold at every step, whatever happens", (
           },
         ),
         // The limit bounds the search for a smaller schedule after a failure.
-        { numRuns: runs, seed: size, interruptAfterTimeLimit: 100_000 },
+        { numRuns: runs, seed: size, plugins: [fc.interruptAfterTimeLimit(100_000)] },
       );
       // Otherwise the schedules would not test what they should.
       const { snapshotsPutOut, ...frequent } = sums;

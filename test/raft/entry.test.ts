@@ -43,8 +43,8 @@ const items = fc.array(fc.uint8Array({ maxLength: 30 }), { minLength: 1, maxLeng
 const kind = fc.constantFrom(...Object.values(EntryKind));
 
 describe("batches of entries", () => {
-  it("a batch gives back what was packed and where it was stamped to stand", () => {
-    fc.assert(
+  it("a batch gives back what was packed and where it was stamped to stand", async () => {
+    await fc.assert(
       fc.property(kind, items, at, fc.nat(1000), (kind, items, at, position) => {
         const batch = stampBatch(packEntries(kind, items), at);
         stampPosition(batch, position);
@@ -59,12 +59,12 @@ describe("batches of entries", () => {
     );
   });
 
-  it("ranges of larger buffers make the batch that their bytes make, however far apart they lie", () => {
+  it("ranges of larger buffers make the batch that their bytes make, however far apart they lie", async () => {
     const gaps = fc.array(fc.constantFrom(0, 1, ENTRY_HEADER_BYTES, ENTRY_HEADER_BYTES, 20), {
       minLength: 8,
       maxLength: 8,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(kind, items, gaps, fc.nat(8), (kind, items, gaps, change) => {
         let slab = new Uint8Array(1_000).fill(0xee);
         let end = 0;
@@ -80,8 +80,8 @@ describe("batches of entries", () => {
     );
   });
 
-  it("a batch is found at any offset and after others, whatever the alignment", () => {
-    fc.assert(
+  it("a batch is found at any offset and after others, whatever the alignment", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(items, at), { minLength: 1, maxLength: 4 }), fc.nat(9), (many, offset) => {
         const batches = many.map(([items, at]) => stampBatch(packEntries(EntryKind.command, items), at));
         const source = Buffer.concat([new Uint8Array(offset), ...batches.map((batch) => batch.bytes)]);
@@ -92,8 +92,8 @@ describe("batches of entries", () => {
     );
   });
 
-  it("a slice holds the entries asked for, as many as fit and at least one", () => {
-    fc.assert(
+  it("a slice holds the entries asked for, as many as fit and at least one", async () => {
+    await fc.assert(
       fc.property(items, at, fc.nat(9), fc.nat(9), fc.nat(200), (items, at, skip, take, maxBytes) => {
         const batch = stampBatch(packEntries(EntryKind.command, items), at);
         const from = at.firstIndex + (skip % items.length);

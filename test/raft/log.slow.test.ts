@@ -238,8 +238,8 @@ const action = fc.oneof(
 );
 
 describe("the log (§5.3)", () => {
-  it("agrees with a plain array, even if memory holds only a small part of it", () => {
-    fc.assert(
+  it("agrees with a plain array, even if memory holds only a small part of it", async () => {
+    await fc.assert(
       fc.property(
         fc.array(action, { minLength: 10, maxLength: 40, size: "max" }),
         fc.constantFrom(0, 1, 150, 400, 1e6),
@@ -258,8 +258,8 @@ describe("the log (§5.3)", () => {
     );
   });
 
-  it("is the same when it is opened again from the store", () => {
-    fc.assert(
+  it("is the same when it is opened again from the store", async () => {
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 30, size: "max" }), (actions) => {
         const pair = new Pair(100);
         for (const action of actions) pair.act(action, 100);

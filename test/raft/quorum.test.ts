@@ -20,8 +20,8 @@ describe("quorums (§5.2, §5.3)", () => {
     expect(isQuorumOf("p1", "p4", "p5")).toBe(false);
   });
 
-  it("the quorum's value is the highest that a majority has reached", () => {
-    fc.assert(
+  it("the quorum's value is the highest that a majority has reached", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { minLength: 1, maxLength: 9 }), (values) => {
         const voters = votersOf(values);
         const reachedBy = (voter: string) => values[voters.indexOf(voter)] ?? 0;

@@ -47,14 +47,14 @@ describe("a disk in memory that syncs only on request", () => {
     expect(() => reopen(disk)).toThrow(expect.objectContaining({ code: "ERR_STORAGE_LOST" }));
   });
 
-  it("has the state of the last sync after a power loss", () => {
+  it("has the state of the last sync after a power loss", async () => {
     const step = fc.oneof(
       fc.record({ do: fc.constant("append" as const), count: fc.integer({ min: 1, max: 5 }) }),
       fc.record({ do: fc.constant("truncate" as const), part: fc.double({ min: 0, max: 1, noNaN: true }) }),
       fc.record({ do: fc.constant("sync" as const) }),
       fc.record({ do: fc.constant("lose" as const) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const disk = new MemoryDisk();
         let { store } = begin(disk);

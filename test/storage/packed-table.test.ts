@@ -2,9 +2,9 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { PackedTable } from "../../src/storage/packed-table.ts";
 
-test("a packed table and its copies behave like sorted maps", () => {
+test("a packed table and its copies behave like sorted maps", async () => {
   const step = fc.tuple(fc.constantFrom("set", "set", "delete", "copy"), fc.nat(1_000), fc.nat(400));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
       const [table, model] = [new PackedTable(), new Map<string, number[]>()];
       const pairs = [[table, model] as const];

@@ -15,13 +15,13 @@ describe("nextSnapshot", () => {
     expect(nextSnapshot(40, 30, 1, 3)).toBe(70);
   });
 
-  it("is never further away than the interval, and always at the same place in it", () => {
+  it("is never further away than the interval, and always at the same place in it", async () => {
     const one = fc.record({
       last: fc.nat(),
       every: fc.integer({ min: 1, max: 10_000 }),
       peers: fc.integer({ min: 1, max: 9 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(one, fc.nat(8), ({ last, every, peers }, drawn) => {
         const position = drawn % peers;
         const next = nextSnapshot(last, every, position, peers);

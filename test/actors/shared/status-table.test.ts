@@ -69,8 +69,8 @@ describe("the status table", () => {
     });
   });
 
-  test("shows the last report of each peer to all threads", () => {
-    fc.assert(
+  test("shows the last report of each peer to all threads", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(peer, fields), { maxLength: 12 }), (reports) => {
         const { writer, reader } = twoBoards();
         const last = new Map<string, PeerFields>();

@@ -350,8 +350,8 @@ describe("a rule", () => {
     ]);
   });
 
-  test("that neither delays nor reorders keeps the order of the messages that it delivers", () => {
-    fc.assert(
+  test("that neither delays nor reorders keeps the order of the messages that it delivers", async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.array(fc.integer({ min: 1, max: 5 }), { maxLength: 20 }), (seed, sizes) => {
         const { faults, send, take } = setUp({ seed });
         faults.all({ drop: 0.3, duplicate: 0.3 });
@@ -562,8 +562,8 @@ describe("chance", () => {
 
   const links = fc.array(fc.constantFrom("ab", "ac", "ba", "bc", "ca", "cb"), { minLength: 1, maxLength: 30 });
 
-  test("has the same effect for the same seed", () => {
-    fc.assert(
+  test("has the same effect for the same seed", async () => {
+    await fc.assert(
       fc.property(fc.integer(), links, (seed, sent) => {
         expect(run(seed, sent)).toEqual(run(seed, sent));
       }),

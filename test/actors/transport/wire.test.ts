@@ -118,16 +118,16 @@ function appendEntries(...data: string[]): AppendEntries {
 }
 
 describe("frames", () => {
-  test("contain the packed messages in order", () => {
-    fc.assert(
+  test("contain the packed messages in order", async () => {
+    await fc.assert(
       fc.property(messages, (packed) => {
         expect(decodeFrames(encodeFrames(packed))).toEqual(packed);
       }),
     );
   });
 
-  test("fill a buffer of their own completely, so that it can be transferred", () => {
-    fc.assert(
+  test("fill a buffer of their own completely, so that it can be transferred", async () => {
+    await fc.assert(
       fc.property(messages, (packed) => {
         const bytes = encodeFrames(packed);
         expect(bytes.byteOffset).toBe(0);
@@ -136,8 +136,8 @@ describe("frames", () => {
     );
   });
 
-  test("show their types and positions without being decoded", () => {
-    fc.assert(
+  test("show their types and positions without being decoded", async () => {
+    await fc.assert(
       fc.property(messages, (packed) => {
         const bytes = encodeFrames(packed);
         const types: MessageType[] = [];
@@ -236,12 +236,12 @@ describe("bytes that are no frames", () => {
     expect(() => decodeFrames(bytes)).toThrow("a boolean is 0 or 1, got 2");
   });
 
-  test("are either decoded or cause an InvariantError, whatever they are", () => {
+  test("are either decoded or cause an InvariantError, whatever they are", async () => {
     const spoiled = fc.tuple(
       messages,
       fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { maxLength: 3 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(spoiled, ([packed, flips]) => {
         const bytes = encodeFrames(packed);
         for (const [at, value] of flips) if (bytes.byteLength > 0) bytes[at % bytes.byteLength] = value;

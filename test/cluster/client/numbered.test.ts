@@ -16,8 +16,8 @@ describe("numbered items", () => {
     expect([items.get(0), items.get(99), items.get(-1), items.take(1_000_000)]).toEqual(Array(4).fill(undefined));
   });
 
-  it("behave like a Map from number to item, whatever the order of additions and removals", () => {
-    fc.assert(
+  it("behave like a Map from number to item, whatever the order of additions and removals", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof(fc.integer({ min: 1, max: 300 }), fc.integer({ min: -2_000, max: -1 }))),
         (steps) => {

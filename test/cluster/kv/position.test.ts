@@ -10,9 +10,9 @@ const places = fc.record({
 const refusal = (position: string) =>
   expect.objectContaining({ code: "ERR_INVALID_OPTION", message: expect.stringContaining(position) });
 
-it("a position is a short text that can be read again, and another cluster does not accept it", () => {
+it("a position is a short text that can be read again, and another cluster does not accept it", async () => {
   const others = new Positions("b1f7b0a4-3a0c-4d7e-8f55-6a0d7f5f8c22");
-  fc.assert(
+  await fc.assert(
     fc.property(places, (place) => {
       const position = positions.write(place);
       expect(position).toMatch(/^[\w-]{24}$/);
@@ -27,9 +27,9 @@ it("a position that the first version wrote can still be read", () => {
   expect(positions.read("B1fac2vfAAAAAeJAAAAAB9VE")).toEqual({ after: 123_456, told: 7 });
 });
 
-it("a position that was cut off or changed is refused, and the error quotes it", () => {
+it("a position that was cut off or changed is refused, and the error quotes it", async () => {
   const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  fc.assert(
+  await fc.assert(
     fc.property(places, fc.nat(23), fc.constantFrom(...digits), (place, at, digit) => {
       const position = positions.write(place);
       const cut = position.slice(0, at);

@@ -172,8 +172,8 @@ describe("parseOptions", () => {
     },
   );
 
-  test("accepts only names of peers that are safe as names of folders", () => {
-    fc.assert(
+  test("accepts only names of peers that are safe as names of folders", async () => {
+    await fc.assert(
       fc.property(
         fc.string({ unit: fc.constantFrom("a", "Z", "0", "_", "-", ".", "/", "\\", " ", ":", "é", "\0") }),
         (name) => {

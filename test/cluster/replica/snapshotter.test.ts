@@ -25,11 +25,11 @@ function taker() {
   };
 }
 
-it("cuts pieces of any size into chunks of one size, with nothing lost or repeated", () => {
+it("cuts pieces of any size into chunks of one size, with nothing lost or repeated", async () => {
   const sizes = fc.array(fc.oneof(fc.nat(1_000), fc.nat(700_000), fc.constantFrom(0, 128 << 10, 256 << 10)), {
     maxLength: 4,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, (lengths) => {
       let next = 0;
       const pieces = lengths.map((length) => Uint8Array.from({ length }, () => next++ % 251));

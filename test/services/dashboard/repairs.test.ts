@@ -27,7 +27,7 @@ test.each([1, 3_000])("an edit stores what was typed, and an untouched form noth
   const send = senderOf(dashboard(app));
   let [objects, edits] = [0, 0];
   const numbers = fc.array(fc.noBias(fc.nat(999)), { minLength: 3, maxLength: 3 });
-  const property = fc.asyncProperty(CHOICES, numbers, fc.constantFrom(...TYPED), async (choices, picks, typed) => {
+  const property = fc.property(CHOICES, numbers, fc.constantFrom(...TYPED), async (choices, picks, typed) => {
     const id = String(objects++);
     await app.Tangle.get(id).pad(length);
     await app.Tangle.get(id).change(choices, 8);

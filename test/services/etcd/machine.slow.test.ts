@@ -68,8 +68,8 @@ function refusalOf(run: () => unknown): string | undefined {
 }
 
 describe("the state machine", () => {
-  it("does what a copy of all keys for each revision does", () => {
-    fc.assert(
+  it("does what a copy of all keys for each revision does", async () => {
+    await fc.assert(
       fc.property(
         fc.array(steps, { maxLength: 40, size: "max" }),
         fc.array(reads, { maxLength: 5 }),
@@ -138,7 +138,7 @@ describe("the state machine", () => {
     expect(peer.apply("Purge", {}).more).toBe(false);
   });
 
-  it("does the same with requests that share a log entry as with each alone", () => {
+  it("does the same with requests that share a log entry as with each alone", async () => {
     const value = fc.constantFrom("", "1", "x".repeat(3_000));
     const requests = fc.oneof(
       { weight: 5, arbitrary: fc.record({ key: keys, value, prev_kv: fc.boolean() }).map(commandOf("Put")) },
@@ -153,7 +153,7 @@ describe("the state machine", () => {
       fc.nat(20).map((revision) => commandOf("Compact")({ revision })),
       fc.constant(commandOf("Purge")({})),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(requests, { minLength: 1, maxLength: 10 }), { maxLength: 5 }), (entries) => {
         const alone = new Peer();
         const together = new Peer();

@@ -74,8 +74,8 @@ describe("a record of the journal", () => {
     append: fc.constant(false),
   });
 
-  it("is read as it was written, with any content", () => {
-    fc.assert(
+  it("is read as it was written, with any content", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(numbered, named), { maxLength: 20 }), fc.nat(5), (writes, block) => {
         const journal = emptyJournal();
         const encoded = encodeJournalRecord(journal, block * BLOCK_BYTES, ID, 9, writes as RecordWrite[]);

@@ -33,8 +33,8 @@ function both(below: RecordWrite[], above: RecordWrite[]) {
 }
 
 describe("records with writes laid over them", () => {
-  it("are read as if they contained the writes", () => {
-    fc.assert(
+  it("are read as if they contained the writes", async () => {
+    await fc.assert(
       fc.property(writes, writes, range, fc.nat(KEYS), (below, above, { from, to, limit, reverse }, key) => {
         const { overlaid, state, whole } = both(below, above);
         for (const table of ["log", "terms", "snapshot"] as const) {
@@ -52,8 +52,8 @@ describe("records with writes laid over them", () => {
     );
   });
 
-  it("are equal after the writes are written to them", () => {
-    fc.assert(
+  it("are equal after the writes are written to them", async () => {
+    await fc.assert(
       fc.property(writes, writes, (below, above) => {
         const { base, overlaid, whole } = both(below, above);
         base.commit(overlaid.writes());
@@ -66,11 +66,11 @@ describe("records with writes laid over them", () => {
     );
   });
 
-  it("come to the same when entries are appended, cut off, rewritten and compacted", () => {
+  it("come to the same when entries are appended, cut off, rewritten and compacted", async () => {
     const steps = fc.array(fc.constantFrom("append", "append", "cut", "rewrite", "compact", "move"), {
       size: "medium",
     });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (all) => {
         const { base, whole } = both([], []);
         let overlaid = new OverlaidRecords(base);
@@ -110,8 +110,8 @@ describe("records with writes laid over them", () => {
     expect(floor).toHaveBeenCalledTimes(1);
   });
 
-  it("do not change in a frozen view when more is written", () => {
-    fc.assert(
+  it("do not change in a frozen view when more is written", async () => {
+    await fc.assert(
       fc.property(writes, writes, writes, range, (below, above, later, { from, to, limit }) => {
         const { base, changes, whole } = both(below, above);
         const frozen = changes.freezeOver(base.freeze());

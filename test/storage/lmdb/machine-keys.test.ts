@@ -20,8 +20,8 @@ const units = fc.constantFrom(
 const keys = fc.array(units, { maxLength: 5 }).map((all) => String.fromCharCode(...all));
 
 describe("the bytes of a key", () => {
-  it("are in the order of the keys' UTF-16 units", () => {
-    fc.assert(
+  it("are in the order of the keys' UTF-16 units", async () => {
+    await fc.assert(
       fc.property(keys, keys, (one, other) => {
         const order = one < other ? -1 : one > other ? 1 : 0;
         expect(Buffer.compare(keyBytes(one), keyBytes(other))).toBe(order);
@@ -30,8 +30,8 @@ describe("the bytes of a key", () => {
     );
   });
 
-  it("can be decoded to the key, even with half a surrogate pair", () => {
-    fc.assert(
+  it("can be decoded to the key, even with half a surrogate pair", async () => {
+    await fc.assert(
       fc.property(keys, (key) => {
         expect(keyText(keyBytes(key))).toBe(key);
       }),

@@ -88,13 +88,13 @@ describe("records that a store no longer uses", () => {
     expect(sweeps).toBeGreaterThan(1);
   });
 
-  it("are found after a crash at any point, and all of them are removed", () => {
+  it("are found after a crash at any point, and all of them are removed", async () => {
     const step = fc.oneof(
       fc.record({ do: fc.constant("append" as const), count: fc.integer({ min: 1, max: 200 }) }),
       fc.record({ do: fc.constant("stage" as const), count: fc.integer({ min: 1, max: 40 }) }),
       fc.record({ do: fc.constantFrom("snapshot" as const, "install" as const, "sweep" as const, "crash" as const) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const { disk, store: made } = begin();
         const subject = new Subject(made);

@@ -241,7 +241,7 @@ test("a single point is drawn, and so are the latencies of any other benchmark",
   expect(drawCharts([oneRun("sequential", 20)])).toHaveLength(1);
 });
 
-test("each axis has distinct numbers, and each point is inside the chart, whatever the values", () => {
+test("each axis has distinct numbers, and each point is inside the chart, whatever the values", async () => {
   const magnitude = fc.double({ min: -9, max: 12, noNaN: true }).map((power) => 10 ** power);
   const factor = fc.oneof(fc.constantFrom(0, 1, 1 + 1e-12), fc.double({ min: 1, max: 6, noNaN: true }), magnitude);
   const values = fc.tuple(magnitude, fc.array(factor, { minLength: 1, maxLength: 3 }));
@@ -259,7 +259,7 @@ test("each axis has distinct numbers, and each point is inside the chart, whatev
     const dots = [...svg.matchAll(/cx="([\d.]+)" cy="([\d.]+)"/g)];
     expect(dots.filter(([, x, y]) => Number(x) < 720 && Number(y) < 400)).toHaveLength(points.length);
   });
-  fc.assert(property, { numRuns: 1_000, examples: [[[0.6, [1, 1.3]], "log"]] });
+  await fc.assert(property, { numRuns: 1_000, examples: [[[0.6, [1, 1.3]], "log"]] });
 });
 
 test("all coordinates are numbers, and all charts have different names", () => {

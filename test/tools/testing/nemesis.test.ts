@@ -44,8 +44,8 @@ test("a schedule of an hour has all kinds of faults and shapes of partitions, in
   expect(steps.map(({ atMs }) => atMs)).toEqual(steps.map(({ atMs }) => atMs).sort((one, other) => one - other));
 });
 
-test("every partition separates at least two peers, and in a ring each peer reaches a majority", () => {
-  fc.assert(
+test("every partition separates at least two peers, and in a ring each peer reaches a majority", async () => {
+  await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 2, max: 9 }), (seed, size) => {
       const peers = Array.from({ length: size }, (_, at) => `p${at}`);
       for (const { fault } of drawNemesis({ seed, peers, forMs: 60_000 })) {

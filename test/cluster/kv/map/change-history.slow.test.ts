@@ -96,14 +96,14 @@ describe("the history of changes", () => {
     expect(history.since(13, all, 10).firstIndex).toBe(14);
   });
 
-  test("keeps the same changes whether or not it was read meanwhile, and holds just their chunks", () => {
+  test("keeps the same changes whether or not it was read meanwhile, and holds just their chunks", async () => {
     const bytes = Buffer.concat([...joinRows([packRow({ key: "k", version: 1, value: "v" })])]);
     // For each log entry its changes: the number of a chunk, or -1 for an object.
     const entries = fc.array(fc.array(fc.integer({ min: -1, max: 2 }), { minLength: 1 }), {
       minLength: 1,
       size: "large",
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         entries,
         fc.integer({ min: 1, max: 300 }),
@@ -175,11 +175,11 @@ describe("the history of changes", () => {
     expect(changes.every(({ index, value }) => index === value)).toBe(true);
   });
 
-  test("returns all changes after any position, in parts that may end within an entry", () => {
+  test("returns all changes after any position, in parts that may end within an entry", async () => {
     const entries = fc.array(
       fc.record({ changes: fc.integer({ min: 1, max: 12 }), gap: fc.integer({ min: 1, max: 3 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(entries, fc.nat(), fc.constantFrom("", "b"), (made, from, prefix) => {
         const history = new ChangeHistory(0);
         // A part may have three of these.

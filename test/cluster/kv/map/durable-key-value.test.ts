@@ -49,7 +49,7 @@ test.each<KeyValueCommand>([append, { op: "txn", commands: [append] }])(
   },
 );
 
-test("a conditional put finds the version behind any value without decoding it", () => {
+test("a conditional put finds the version behind any value without decoding it", async () => {
   const map = countingMap();
   const long = (length: number) => Array.from({ length }, (_, at) => at - 200);
   const values = fc.letrec((tie) => ({
@@ -62,7 +62,7 @@ test("a conditional put finds the version behind any value without decoding it",
   })).value;
   const examples = [20, 70_000].flatMap((length): [unknown][] => [[long(length)], [{ ...long(length) }]]);
   let version = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => {
       map.apply({ op: "put", key: "k", value: [value] });
       map.save();

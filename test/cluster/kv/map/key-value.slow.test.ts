@@ -136,8 +136,8 @@ describe.each(KINDS)("%s", (_, make) => {
     return map;
   }
 
-  test("behaves like the simplest possible map, command by command", () => {
-    fc.assert(
+  test("behaves like the simplest possible map, command by command", async () => {
+    await fc.assert(
       fc.property(fc.array(commands, { maxLength: 60 }), (all) => {
         const map = make();
         const twin = new Twin();
@@ -149,8 +149,8 @@ describe.each(KINDS)("%s", (_, make) => {
     );
   });
 
-  test("a snapshot has the state at its beginning, even if it is read while later commands run", () => {
-    fc.assert(
+  test("a snapshot has the state at its beginning, even if it is read while later commands run", async () => {
+    await fc.assert(
       fc.property(fc.array(commands), fc.array(commands), (before, after) => {
         const map = make();
         for (const command of before) applied(map, command);
@@ -164,8 +164,8 @@ describe.each(KINDS)("%s", (_, make) => {
     );
   });
 
-  test("a restored map behaves like the original", () => {
-    fc.assert(
+  test("a restored map behaves like the original", async () => {
+    await fc.assert(
       fc.property(fc.array(commands), fc.array(commands), (before, after) => {
         const map = make();
         for (const command of before) applied(map, command);
@@ -214,8 +214,8 @@ describe.each(KINDS)("%s", (_, make) => {
     expect(contentOf(map)).toEqual([["kept", true]]);
   });
 
-  test("a snapshot can be restored step by step between commands, and replaces their effects only at its end", () => {
-    fc.assert(
+  test("a snapshot can be restored step by step between commands, and replaces their effects only at its end", async () => {
+    await fc.assert(
       fc.property(fc.array(commands), fc.array(commands), fc.integer({ min: 1, max: 99 }), (there, own, size) => {
         const source = new KeyValueMap();
         for (const command of there) applied(source, command);
@@ -347,8 +347,8 @@ describe.each(KINDS)("%s", (_, make) => {
     expect((map.apply(set) as SetResult).version).toBeGreaterThan(2);
   });
 
-  test("the pages of a scan return every key once, also after keys were deleted", () => {
-    fc.assert(
+  test("the pages of a scan return every key once, also after keys were deleted", async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 })), fc.nat(4), (all, extra) => {
         const map = filled(...all.map((key) => ({ op: "put", key, value: key }) as const));
         const found: string[] = [];

@@ -46,9 +46,9 @@ function twinEntries(twin: Twin) {
 }
 
 describe("cells in memory", () => {
-  test("behave like a Map, however they were written: restored, put as bytes, or set as values", () => {
+  test("behave like a Map, however they were written: restored, put as bytes, or set as values", async () => {
     const acts = fc.record({ what: fc.constantFrom("put", "put", "set", "delete"), key: keys, value: fc.nat() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(keys), fc.array(acts, { maxLength: 80 }), fc.nat(80), (there, all, when) => {
         const cells = restored(there.map((key, at) => packRow({ key, version: 1, value: at })));
         const twin: Twin = new Map(there.map((key, at) => [key, { value: at, version: 1 }]));
@@ -90,9 +90,9 @@ describe("cells in memory", () => {
     expect(Array.from(cells.from(""), ({ key }) => key)).toEqual(["a", "c"]);
   });
 
-  test("are sorted step by step while keys come and go, even if that is abandoned or a scan cannot wait", () => {
+  test("are sorted step by step while keys come and go, even if that is abandoned or a scan cannot wait", async () => {
     const acts = fc.record({ what: fc.constantFrom("step", "step", "other", "put", "delete"), key: fc.nat(2_000) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(acts, { maxLength: 60 }), fc.constantFrom("finished", "dropped"), (all, end) => {
         const cells = restored(
           Array.from({ length: 1_500 }, (_, at) => packRow({ key: `key${at}`, version: 1, value: at })),

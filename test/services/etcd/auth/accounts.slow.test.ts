@@ -96,7 +96,7 @@ describe("the state machine", () => {
   });
 });
 
-it("covers a range exactly when each of its keys is in some permission", () => {
+it("covers a range exactly when each of its keys is in some permission", async () => {
   const letters = [..."abcdef"];
   const range = fc.record({ key: fc.constantFrom(...letters), range_end: fc.constantFrom("", "\0", ...letters) });
   const keys = letters.flatMap((letter) => [letter, `${letter}\0`]);
@@ -104,7 +104,7 @@ it("covers a range exactly when each of its keys is in some permission", () => {
     const expected = keys.every((key) => !isWithin(key, asked) || ranges.some((one) => isWithin(key, one)));
     return new RangeSet(ranges).covers(asked) === expected;
   });
-  fc.assert(property, { seed: 1, numRuns: 2_000 });
+  await fc.assert(property, { seed: 1, numRuns: 2_000 });
 });
 
 it("keeps the latest 100,000 tokens", () => {

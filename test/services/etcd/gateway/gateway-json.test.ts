@@ -20,7 +20,7 @@ function* cut(bytes: Buffer, sizes: readonly number[]): Generator<Buffer> {
 }
 
 describe("requests in JSON", () => {
-  it("are well-formed exactly when JSON.parse says so", () => {
+  it("are well-formed exactly when JSON.parse says so", async () => {
     const succeeds = (act: () => unknown) => {
       try {
         return act() !== false;
@@ -37,7 +37,7 @@ describe("requests in JSON", () => {
         expect(succeeds(() => fromJson("RangeRequest", request))).toBe(succeeds(() => JSON.parse(request)));
       }
     });
-    fc.assert(property, { ...SEEDED, numRuns: 2_000 });
+    await fc.assert(property, { ...SEEDED, numRuns: 2_000 });
   });
 
   it("have exact integers of 64 bits, signed for leases and unsigned for members", () => {
@@ -85,7 +85,7 @@ describe("requests in JSON", () => {
 });
 
 describe("the requests of a stream", () => {
-  it("are found wherever the body is cut", () => {
+  it("are found wherever the body is cut", async () => {
     const objects = fc.array(fc.dictionary(fc.string({ unit: fc.constantFrom(...'{}"\\ä') }), fc.jsonValue()));
     const sizes = fc.array(fc.integer({ min: 1, max: 30 }));
     const property = fc.property(objects, sizes, fc.constantFrom("", "\r\n"), (given, cuts, between) => {
@@ -96,7 +96,7 @@ describe("the requests of a stream", () => {
       expect(chunks.flatMap((chunk) => [...splitter.split(chunk)])).toEqual(texts);
       expect(budget.freeBytes).toBe(1e6);
     });
-    fc.assert(property, SEEDED);
+    await fc.assert(property, SEEDED);
   });
 
   it("are limited one by one, and together while they are incomplete", () => {
@@ -131,7 +131,7 @@ describe("long responses", () => {
 
   it("have the same JSON as short ones, wherever they are cut", async () => {
     const sizes = fc.array(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 200_000 })));
-    const property = fc.asyncProperty(txn(2), sizes, async (response, cuts) => {
+    const property = fc.property(txn(2), sizes, async (response, cuts) => {
       const bytes = encode("TxnResponse", response);
       const pieces: string[] = [];
       const parts = cut(bytes, [...cuts, 5_000]);

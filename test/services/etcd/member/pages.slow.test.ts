@@ -72,7 +72,7 @@ const operations = fc.oneof(
 describe("a response with gaps", () => {
   it("is the same as one without, whatever is written and compacted before it is read", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(operations, { minLength: 1, maxLength: 4 }),
         fc.constantFrom(0, 500_000),
         async (success, inlineBytes) => {

@@ -48,7 +48,7 @@ describe("the messages of a put, field by field", () => {
   const int = fc.oneof(fc.constantFrom(0, 127, 128, 2 ** 31 - 1, 2 ** 31), fc.nat(), fc.maxSafeNat());
   const lease = fc.oneof(fc.constant(0n), fc.bigInt(0n, 2n ** 64n - 1n));
 
-  it("survive encoding and decoding", () => {
+  it("survive encoding and decoding", async () => {
     const flag = fc.boolean();
     const value = bytes.map((some) => Buffer.from(some));
     const put = fc.record({ key, value, lease, prev_kv: flag, ignore_value: flag, ignore_lease: flag });
@@ -57,7 +57,7 @@ describe("the messages of a put, field by field", () => {
       expect(decode("PutRequest", encode("PutRequest", request))).toEqual(request);
       expect(decode("KeyValue", encode("KeyValue", kv))).toEqual(kv);
     });
-    fc.assert(same, SEEDED);
+    await fc.assert(same, SEEDED);
   });
 
   it("keep the bytes that stores have", () => {

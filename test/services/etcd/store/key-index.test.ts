@@ -6,8 +6,8 @@ import { isWithin, KeyIndex } from "../../../../src/services/etcd/store/key-inde
 
 const name = (number: number) => String(number).padStart(4, "0");
 
-it("counts and visits the keys of many leaves at any revision, as a list of all versions does", () => {
-  fc.assert(
+it("counts and visits the keys of many leaves at any revision, as a list of all versions does", async () => {
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       const random = seededRandom(seed);
       const below = (limit: number) => Math.floor(random() * limit);

@@ -47,9 +47,9 @@ function txns(depth: number): fc.Arbitrary<Fields<"TxnRequest">> {
   });
 }
 
-it("finds the conflicts that comparing all pairs finds", () => {
+it("finds the conflicts that comparing all pairs finds", async () => {
   const outcomes = new Set<boolean>();
-  fc.assert(
+  await fc.assert(
     fc.property(txns(3), (fields) => {
       const txn = decode("TxnRequest", encode("TxnRequest", fields));
       const isConflict = throws(() => [txn.success, txn.failure].map(writesOf));

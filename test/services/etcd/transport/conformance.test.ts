@@ -231,5 +231,5 @@ test("random sequences of frames are accepted or rejected as by node:http2", asy
     expect(await outcomeOf(ours, frames)).toBe(expected);
     expect((await outcomeOf(node, frames)) === "accepted").toBe(expected === "accepted");
   };
-  await fc.assert(fc.asyncProperty(valid, fc.option(invalid, { freq: 3 }), check), { seed: 9113, numRuns: 200 });
+  await fc.assert(fc.property(valid, fc.option(invalid, { freq: 3 }), check), { seed: 9113, numRuns: 200 });
 });

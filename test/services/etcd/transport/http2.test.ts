@@ -67,7 +67,7 @@ describe("a connection of HTTP/2", () => {
     const check = async (given: Record<string, string>[]) => {
       for (const headers of given) expect((await ask(session, headers)).headers).toMatchObject({ ...headers });
     };
-    await fc.assert(fc.asyncProperty(requests, check), { numRuns: 50 });
+    await fc.assert(fc.property(requests, check), { numRuns: 50 });
   });
 
   it("reads headers that are longer than a frame", async () => {

@@ -10,8 +10,8 @@ const steps = fc.oneof(
   fc.record({ changed: fc.array(keys, { minLength: 1, maxLength: 3 }) }),
 );
 
-it("the candidates include each range that holds a key, once and in the order of addition", () => {
-  fc.assert(
+it("the candidates include each range that holds a key, once and in the order of addition", async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { maxLength: 80, size: "max" }), (all) => {
       const index = new ByPrefix<{ interest: KeyRange }>();
       const items: { interest: KeyRange }[] = [];

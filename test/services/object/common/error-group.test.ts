@@ -26,7 +26,7 @@ test.each([
   expect(errorGroupOf(error)).toBe(group);
 });
 
-test("a group is short, well-formed, not blank, and its own group", () => {
+test("a group is short, well-formed, not blank, and its own group", async () => {
   const part = fc.oneof(
     fc.constantFrom(
       " ",
@@ -49,7 +49,7 @@ test("a group is short, well-formed, not blank, and its own group", () => {
     ),
     fc.string({ maxLength: 40 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 60, size: "max" }), (parts) => {
       const group = errorGroupOf(parts.join(""));
       expect(group).toMatch(/^\S(.{0,198}\S)?$/);

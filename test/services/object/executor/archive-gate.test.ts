@@ -186,7 +186,7 @@ describe('wait: "work"', () => {
       fc.record({ dueIn: fc.constantFrom(0, 0, -50), group: fc.constantFrom(undefined, "g") }),
       fc.constantFrom("upload", "turn", "tick"),
     );
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(step, { maxLength: 40, size: "max" }),
       fc.boolean(),
       async (steps, isAlone) => {

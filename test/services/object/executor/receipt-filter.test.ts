@@ -65,7 +65,7 @@ test("a sole owner soon looks up no new key, and still every key of earlier runs
 test("a repeated key never runs its method again, across restarts, lost replies and other writers", async () => {
   const kind = fc.constantFrom(...Array(12).fill("call"), "many", "restart", "lost reply", "other writer");
   const steps = fc.array(fc.tuple(fc.noBias(kind), fc.nat(30)), { minLength: 60, maxLength: 60 });
-  const property = fc.asyncProperty(steps, async (steps) => {
+  const property = fc.property(steps, async (steps) => {
     const { cluster, runs, open } = setUp();
     let isAlone = true;
     let app = await open(() => isAlone);

@@ -23,7 +23,7 @@ const matching = (texts: string[], prefix: string) => texts.filter((text) => tex
 function forPrefixes(given: string[], check: (prefix: string, limit: number) => Promise<void>) {
   const examples = ["", ...EDGES, ...given].map((prefix): [string, number] => [prefix, 7]);
   const prefix = fc.string({ unit: fc.constantFrom(...EDGES), minLength: 1, maxLength: 3 });
-  const property = fc.asyncProperty(prefix, fc.integer({ min: 1, max: 5 }), check);
+  const property = fc.property(prefix, fc.integer({ min: 1, max: 5 }), check);
   return fc.assert(property, { examples, numRuns: examples.length + 60 });
 }
 

@@ -35,8 +35,8 @@ function change(map: Map<unknown, unknown>, { op, key, value }: Step): unknown {
 }
 
 describe("the collections of an object", () => {
-  test("a Map does what a plain one does, undone calls leave nothing behind, and views stay as they were", () => {
-    fc.assert(
+  test("a Map does what a plain one does, undone calls leave nothing behind, and views stay as they were", async () => {
+    await fc.assert(
       fc.property(calls, (list) => {
         const changes = new Changes();
         changes.begin();
@@ -66,8 +66,8 @@ describe("the collections of an object", () => {
     );
   });
 
-  test("a Set does what a plain one does", () => {
-    fc.assert(
+  test("a Set does what a plain one does", async () => {
+    await fc.assert(
       fc.property(calls, (list) => {
         const changes = new Changes();
         const tracked = new TrackedSet(changes, "set", []);

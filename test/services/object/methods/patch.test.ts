@@ -219,7 +219,7 @@ describe.each([
     const field = fc.constantFrom("other", "address", "added");
     const key = fc.constantFrom<unknown>(1, "1", 1n, Number.NaN, null, undefined, "__proto__", "first", { a: 1 });
     const call = fc.record({ kind: fc.nat(2), field, key, value: fc.nat(VALUES.length - 1) });
-    const property = fc.asyncProperty(fc.array(call, { minLength: 8, maxLength: 16 }), async (calls) => {
+    const property = fc.property(fc.array(call, { minLength: 8, maxLength: 16 }), async (calls) => {
       const patients = await openClinic();
       await patients.dropHistory();
       const states = new Map<number, unknown>();

@@ -71,7 +71,7 @@ describe.each([
     const step = fc.tuple(fc.constantFrom("euros", "note", "load", "back", "back"), fc.noBias(fc.nat(999)));
     const objects = fc.array(fc.array(step, { maxLength: 3 }), { minLength: 20, maxLength: 20 });
     const stages = fc.array(fc.tuple(fc.constantFrom(1, 2), objects, objects), { minLength: 3, maxLength: 3 });
-    const property = fc.asyncProperty(stages, async (rounds) => {
+    const property = fc.property(stages, async (rounds) => {
       const deploy = deployer();
       const models = new Map<string, { euros: unknown; note: unknown }>();
       const releases = rounds.flatMap(([version, newer, older], at) => [

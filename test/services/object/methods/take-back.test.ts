@@ -33,7 +33,7 @@ describe.each([
     await using app = await openInMemory({ Tangle });
     const outcomes = { objects: 0, done: 0, refused: 0 };
     const calls = fc.array(fc.tuple(CHOICES, fc.integer({ min: 1, max: 3 })), { minLength: 8, maxLength: 8 });
-    const property = fc.asyncProperty(calls, async (steps) => {
+    const property = fc.property(calls, async (steps) => {
       const id = String(outcomes.objects++);
       const tangle = app.Tangle.get(id);
       await tangle.pad(length + 1);

@@ -90,7 +90,7 @@ test("values are equal within each group, and differ between groups", () => {
   expect(new Set(fingerprints.flat()).size).toBe(groups.length);
 });
 
-test("sharing makes no difference in any value", () => {
+test("sharing makes no difference in any value", async () => {
   const anything = fc.anything({
     withMap: true,
     withSet: true,
@@ -101,7 +101,7 @@ test("sharing makes no difference in any value", () => {
   const property = fc.property(anything, (value) => {
     expect(fingerprint([value, value])).toBe(fingerprint([value, structuredClone(value)]));
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
 test("a receipt has the hash of ea6ca9d5 where that release looks for it", () => {

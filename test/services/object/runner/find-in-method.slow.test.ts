@@ -74,7 +74,7 @@ const { call } = fc.letrec<{ call: Step & { kind: "call" }; step: Step }>((tie) 
 
 test("a query in a method sees exactly the changes that have not been undone", async () => {
   const batches = fc.array(fc.tuple(fc.nat(1), fc.array(call, { maxLength: 6 })), { maxLength: 5 });
-  const property = fc.asyncProperty(batches, async (rounds) => {
+  const property = fc.property(batches, async (rounds) => {
     const cluster = new MemoryCluster();
     await using cached = await cluster.openMany({ Item, Script });
     await using uncached = await cluster.openMany({ Item, Script }, { cacheBytes: 0 });

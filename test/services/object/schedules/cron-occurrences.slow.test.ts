@@ -63,45 +63,48 @@ function field(value: fc.Arbitrary<number>, stars: readonly string[]) {
 
 // cron-parser has other rules for daylight saving. So it only says which wall-clock times match, luxon says what the
 // clock shows in each minute, and the manual's rules are applied to one minute after another.
-test.each(Object.entries(CHANGES))("random expressions agree with cron-parser and luxon: %s", (_, [zone, moment]) => {
-  const [start, end] = [Date.parse(moment) - 26 * HOUR, Date.parse(moment) + 26 * HOUR];
-  const offsetAt = (time: number) => IANAZone.create(zone).offset(time) * MINUTE;
-  const [before, after] = [offsetAt(Date.parse(moment) - 1_000), offsetAt(Date.parse(moment))];
-  expect([offsetAt(start), offsetAt(end), before === after]).toEqual([before, after, false]);
-  const clockAt = (time: number) => time + (time < Date.parse(moment) ? before : after);
-  const hour = fc.oneof(fc.constantFrom(0, 1, 2, 3, 23), fc.nat(23));
-  const fields = fc.tuple(
-    field(fc.nat(59), ["*/15", "*/20"]),
-    field(hour, ["*", "0-23", "*/2", "*/3"]),
-    fc.constantFrom("* * *", "* * *", "* * 0", "* * 6", "L * *", "*/2 * *", "10,30 * 0"),
-  );
-  fc.assert(
-    fc.property(fields, fc.integer({ min: start, max: end }), (parts, probe) => {
-      const cron = parts.join(" ");
-      const parsed = CronExpressionParser.parse(cron, { tz: "UTC", currentDate: new Date(clockAt(start) - 1) });
-      const matches = new Set<number>();
-      for (let wall = 0; wall <= clockAt(end); matches.add(wall)) wall = parsed.next().getTime();
-      const isEveryHour = new Set(parsed.fields.hour.values).size === 24;
-      const expected: number[] = [];
-      for (let time = start + MINUTE, reached = clockAt(start); time <= end; time += MINUTE) {
-        let isReached = false;
-        for (; reached < clockAt(time); reached += MINUTE) isReached ||= matches.has(reached + MINUTE);
-        if (isEveryHour ? matches.has(clockAt(time)) : isReached) expected.push(time);
-      }
-      const rule = { cron, timeZone: zone };
-      const near = (time: number) => Math.abs(time - Date.parse(moment)) <= 4 * HOUR;
-      expect(occurrences(cron, zone, start + 22 * HOUR - 1, end - 22 * HOUR).map(iso)).toEqual(
-        expected.filter(near).map(iso),
-      );
-      for (const from of [start, probe, end - 22 * HOUR]) {
-        const next = expected.find((time) => time > from);
-        if (next === undefined) expect(nextOccurrence(rule, from)).toBeGreaterThan(end);
-        else expect(iso(nextOccurrence(rule, from))).toBe(iso(next));
-      }
-    }),
-    { numRuns: 12 },
-  );
-});
+test.each(Object.entries(CHANGES))(
+  "random expressions agree with cron-parser and luxon: %s",
+  async (_, [zone, moment]) => {
+    const [start, end] = [Date.parse(moment) - 26 * HOUR, Date.parse(moment) + 26 * HOUR];
+    const offsetAt = (time: number) => IANAZone.create(zone).offset(time) * MINUTE;
+    const [before, after] = [offsetAt(Date.parse(moment) - 1_000), offsetAt(Date.parse(moment))];
+    expect([offsetAt(start), offsetAt(end), before === after]).toEqual([before, after, false]);
+    const clockAt = (time: number) => time + (time < Date.parse(moment) ? before : after);
+    const hour = fc.oneof(fc.constantFrom(0, 1, 2, 3, 23), fc.nat(23));
+    const fields = fc.tuple(
+      field(fc.nat(59), ["*/15", "*/20"]),
+      field(hour, ["*", "0-23", "*/2", "*/3"]),
+      fc.constantFrom("* * *", "* * *", "* * 0", "* * 6", "L * *", "*/2 * *", "10,30 * 0"),
+    );
+    await fc.assert(
+      fc.property(fields, fc.integer({ min: start, max: end }), (parts, probe) => {
+        const cron = parts.join(" ");
+        const parsed = CronExpressionParser.parse(cron, { tz: "UTC", currentDate: new Date(clockAt(start) - 1) });
+        const matches = new Set<number>();
+        for (let wall = 0; wall <= clockAt(end); matches.add(wall)) wall = parsed.next().getTime();
+        const isEveryHour = new Set(parsed.fields.hour.values).size === 24;
+        const expected: number[] = [];
+        for (let time = start + MINUTE, reached = clockAt(start); time <= end; time += MINUTE) {
+          let isReached = false;
+          for (; reached < clockAt(time); reached += MINUTE) isReached ||= matches.has(reached + MINUTE);
+          if (isEveryHour ? matches.has(clockAt(time)) : isReached) expected.push(time);
+        }
+        const rule = { cron, timeZone: zone };
+        const near = (time: number) => Math.abs(time - Date.parse(moment)) <= 4 * HOUR;
+        expect(occurrences(cron, zone, start + 22 * HOUR - 1, end - 22 * HOUR).map(iso)).toEqual(
+          expected.filter(near).map(iso),
+        );
+        for (const from of [start, probe, end - 22 * HOUR]) {
+          const next = expected.find((time) => time > from);
+          if (next === undefined) expect(nextOccurrence(rule, from)).toBeGreaterThan(end);
+          else expect(iso(nextOccurrence(rule, from))).toBe(iso(next));
+        }
+      }),
+      { numRuns: 12 },
+    );
+  },
+);
 
 test("a change of the clock months ahead counts", () => {
   const first = (cron: string) => iso(nextOccurrence({ cron, timeZone: "Europe/Paris" }, Date.UTC(2031, 0)));
@@ -114,7 +117,7 @@ test("a change of the clock months ahead counts", () => {
 });
 
 // Stored expressions were accepted by croner's own search, so they must keep their validity and their dates.
-test("in UTC, all of croner's syntax has croner's meaning", () => {
+test("in UTC, all of croner's syntax has croner's meaning", async () => {
   const list = (...items: string[]) => fc.array(fc.constantFrom(...items), { minLength: 1, maxLength: 2 }).map(String);
   const fields = fc.tuple(
     fc.constantFrom("0 0 0", "*/7 5-9 23", "59 59 ?", "1,2 * 3"),
@@ -134,7 +137,7 @@ test("in UTC, all of croner's syntax has croner's meaning", () => {
       return "refused";
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fields, fc.integer({ min: Date.UTC(2024, 0), max: Date.UTC(2060, 0) }), (parts, after) => {
       const cron = parts.join(" ");
       expect(outcome(() => nextOccurrence({ cron, timeZone: "UTC" }, after))).toBe(

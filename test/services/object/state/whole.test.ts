@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { stringifyFlat, stringifyWhole } from "../../../../src/services/object/state/whole.ts";
 
-test("the short way to encode primitive fields gives the same text", () => {
+test("the short way to encode primitive fields gives the same text", async () => {
   const text = fc.oneof(
     fc.string(),
     fc.string({ unit: fc.integer({ min: 0, max: 0xffff }).map((unit) => String.fromCharCode(unit)) }),
@@ -10,7 +10,7 @@ test("the short way to encode primitive fields gives the same text", () => {
   );
   const number = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((value) => !Object.is(value, -0));
   const entries = fc.array(fc.tuple(text, fc.oneof(text, number, fc.boolean(), fc.constant(null))));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), entries, (version, some) => {
       const fields = Object.fromEntries(some);
       const declared = Object.keys(fields);

@@ -14,7 +14,7 @@ import {
 } from "../../../../src/services/object/store/protocol.ts";
 import { IndexStore, write } from "./index-store.ts";
 
-test("the values of a key are those that it was made from", () => {
+test("the values of a key are those that it was made from", async () => {
   const value = fc.oneof(
     fc.constantFrom(null, true, false),
     fc.double({ noNaN: true }).map((number) => number + 0),
@@ -28,7 +28,7 @@ test("the values of a key are those that it was made from", () => {
     expect(values.map((_, at) => valueInKey(entry, at))).toEqual(values);
     expect(values.map((_, at) => textInKey(entry, at))).toEqual(texts);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 const number = (of: string) => ({ $: "number", of });
@@ -37,7 +37,7 @@ const BIGINTS = ["0", "-17", "12345678901234567890"].map((of) => ({ $: "bigint",
 const OTHERS = ["", "a\0", true, { $: "Date", of: 0 }];
 const WANTED = [0, -0, -2.5, null, -17n, "", "a\0", true, new Date(0)];
 
-test("a filter and a sum over the fields of an index read no object, and answer as the objects do", () => {
+test("a filter and a sum over the fields of an index read no object, and answer as the objects do", async () => {
   const objects = fc.constantFrom<unknown[]>(NUMBERS, BIGINTS, [...NUMBERS, ...BIGINTS, ...OTHERS]).chain((values) => {
     const value = fc.constantFrom(...values);
     return fc.array(fc.record({ a: value, b: fc.record({ c: value }), tags: fc.array(value, { maxLength: 2 }) }));
@@ -63,7 +63,7 @@ test("a filter and a sum over the fields of an index read no object, and answer 
     });
     expect(fromKeys).toEqual(fromObjects);
   });
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });
 
 const BY_GROUP = { name: "index", fields: ["group", "amount"], unique: false };

@@ -108,18 +108,20 @@ function storeOf(fields: string[], effects: Effect[], each?: string): IndexStore
 test("groups equal a plain computation, whatever is committed between the steps", async () => {
   const seed = inject("seed");
   const OBJECTS = 1_600;
-  const items = new Map(fc.sample(item, { seed, numRuns: OBJECTS, unbiased: true }).entries());
+  const sample = <T>(from: fc.Arbitrary<T>, numRuns: number) =>
+    fc.sample(from, { seed, numRuns, plugins: [fc.unbiased()] });
+  const items = new Map((await sample(item, OBJECTS)).entries());
   const effects = [...items].map(([id, one]) => effectOf(id, one));
   const store = storeOf(["place", "tags", "kind"], effects, "tags");
   const commit = fc.uniqueArray(fc.tuple(fc.nat(OBJECTS), fc.option(item)), { minLength: 3, selector: ([id]) => id });
-  const commits = fc.sample(commit, { seed, numRuns: 500, unbiased: true });
+  const commits = await sample(commit, 500);
   const commitNext = () => {
     const changes = commits.pop() ?? [];
     store.commit(changes.map(([id, one]) => effectOf(id, one)));
     for (const [id, one] of changes) one === null ? items.delete(id) : items.set(id, one);
   };
   const reached = { restarts: 0, removals: 0 };
-  for (const [round, drawn] of fc.sample(query, { seed, numRuns: 16, unbiased: true }).entries()) {
+  for (const [round, drawn] of (await sample(query, 16)).entries()) {
     const { by, sum, from, kinds } = drawn;
     const filter = kinds === null ? undefined : { kind: kinds.map((at) => KEYS[at] as IndexValue) };
     const { groups, steps } = await run(store, { by, sum, from, filter }, (taken) => {
@@ -164,7 +166,7 @@ test("10,000 groups with long keys take bounded steps, and one more is refused b
   );
 });
 
-test("a sum is rounded once, in whichever parts it was added", () => {
+test("a sum is rounded once, in whichever parts it was added", async () => {
   const sumOf = (values: number[]) => {
     const sum = emptySum();
     for (const value of values) addToSum(sum, value, 1);
@@ -177,5 +179,5 @@ test("a sum is rounded once, in whichever parts it was added", () => {
     expect(resultOf(sum)).toBe(exactSum([...some, ...others]));
   });
   // Without its smallest value, the example is halfway between two numbers.
-  fc.assert(property, { seed: inject("seed"), numRuns: 500, examples: [[[2 ** 53, 1, 2 ** -60], []]] });
+  await fc.assert(property, { seed: inject("seed"), numRuns: 500, examples: [[[2 ** 53, 1, 2 ** -60], []]] });
 });

@@ -76,7 +76,7 @@ const STEPS: readonly ((store: IndexStore, now: number, n: number) => void)[] = 
   },
 ];
 
-test("the backlog has the time at which work was first due, whenever the index is built", () => {
+test("the backlog has the time at which work was first due, whenever the index is built", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom(...STEPS, ...STEPS.slice(4)), fc.nat(59)), {
     maxLength: 40,
     size: "max",
@@ -92,7 +92,7 @@ test("the backlog has the time at which work was first due, whenever the index i
       expectExact(store);
     }
   });
-  fc.assert(property, { seed: inject("seed"), numRuns: 40 });
+  await fc.assert(property, { seed: inject("seed"), numRuns: 40 });
 });
 
 test("work that is retried after it has failed for good is pending again", () => {

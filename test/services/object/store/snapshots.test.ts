@@ -41,8 +41,8 @@ const commands = fc.record({
 });
 const ranges = fc.record({ prefix: keys, from: keys, to: keys, reverse: fc.boolean() }, { requiredKeys: [] });
 
-test("a snapshot is the last state that had its version", () => {
-  fc.assert(
+test("a snapshot is the last state that had its version", async () => {
+  await fc.assert(
     fc.property(fc.array(commands, { maxLength: 20 }), ranges, (all, range) => {
       const { reader, snapshots, apply } = start();
       const contentOf = (state = reader) => [[...state.entries(range)], [...state.entries()], state.get("a")];

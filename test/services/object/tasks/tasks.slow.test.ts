@@ -213,7 +213,7 @@ test("whatever workers report, and however late or often, each task ends once an
     act: fc.constantFrom("enqueue", "lease", "lease", "wait", "running", "released", "succeeded", "failed"),
     pick: fc.nat(),
   } as const);
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
     const cluster = new MemoryCluster();
     const app = await cluster.openMany({ Order });
     const tasks = new Map<

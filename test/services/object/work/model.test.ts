@@ -62,7 +62,7 @@ function summary(
 }
 
 test("filters, bulk actions and pauses agree with a model", async () => {
-  const property = fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 40 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 30, maxLength: 40 }), async (steps) => {
     const classes = { A: Patient, AB: class extends Patient {}, $: class extends Patient {} };
     await using app = await openInMemory(classes, { ...QUIET, now: 0 });
     for (const name of NAMES) {
