@@ -47,13 +47,13 @@ const replacements: Plugin = {
   enforce: "pre",
   // A cached module has its imports resolved. Vitest's key has its text and the names of its project's plugins, but
   // neither their code nor the compiler's options.
-  configureVitest({ experimental_defineCacheKeyGenerator: addToCacheKey }) {
+  configureVitest({ defineCacheKeyGenerator }) {
     const settings = hashOf(
       ROOT,
       ["vitest.config.ts", "tsconfig.json", "test/built/tsconfig.json"],
       ROOT + process.version,
     );
-    addToCacheKey(() => settings);
+    defineCacheKeyGenerator(() => settings);
   },
   resolveId(specifier, importer) {
     if (importer?.endsWith("/test/built/fast-check.ts")) return undefined;
@@ -83,7 +83,6 @@ const common = {
   teardownTimeout: 10_000,
   expect: { poll: { timeout: 60_000 } },
   provide: { seed: chooseSeed() },
-  experimental: { fsModuleCache: true },
 } as const;
 
 /** The test files that a mode leaves out, of the first run of each file and of the second, quiescent one. */

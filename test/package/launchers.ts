@@ -201,7 +201,7 @@ async function launch(node: string, args: readonly string[], cwd: string) {
     /** Asserts what the app's next run reports. */
     async reports(expected: object): Promise<void> {
       const timer = setTimeout(() => events.emit("report", "no report"), TIMEOUT_MS);
-      const [report] = (await reports.next()).value;
+      const [report] = (await reports.next()).value ?? [];
       clearTimeout(timer);
       const message = `expected ${JSON.stringify(expected)}, got ${JSON.stringify(report)}. Output:\n${output}`;
       assert.deepEqual(report, expected, message);

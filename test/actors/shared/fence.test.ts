@@ -93,7 +93,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     rmSync(join(path, ".."), { recursive: true, force: true });
   });
   const notices: PeerEvent["kind"][] = [];
-  thread.on("error", (error) => notices.push(error.message as "failed"));
+  thread.on("error", (error: Error) => notices.push(error.message as "failed"));
   thread.on("message", ({ kind }: PeerEvent) => {
     if (kind !== "configuration") notices.push(kind);
     if (kind === "opened") thread.postMessage({ kind: "enable-network" } satisfies PeerControl);

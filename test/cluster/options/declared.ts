@@ -1,13 +1,6 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import {
-  API,
-  type Checker,
-  type Symbol as Member,
-  SignatureKind,
-  SymbolFlags,
-  type Type,
-} from "typescript/unstable/sync";
+import { API, type Checker, type Symbol as Member, SignatureKind, SymbolFlags, type Type } from "typescript/sync";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
@@ -30,7 +23,7 @@ export interface DeclaredOptions {
 export function declaredOptions(): DeclaredOptions[] {
   const api = new API({ cwd: ROOT });
   try {
-    const [project] = api.updateSnapshot({ openProjects: [`${ROOT}tsconfig.json`] }).getProjects();
+    const [project] = api.createSnapshot({ openProjects: [`${ROOT}tsconfig.json`] }).getProjects();
     if (project === undefined) throw new Error("TypeScript has not opened the project");
     const { checker, program } = project;
     const walk = new Walk(checker);

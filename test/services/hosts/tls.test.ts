@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { createSecureServer } from "node:http2";
+import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { PassThrough } from "node:stream";
@@ -20,7 +20,7 @@ async function request(ip: string, names: string): Promise<Error> {
   let name = "";
   const server = createSecureServer({ key: pem, cert: pem });
   server.on("secureConnection", ({ servername }) => (name = servername || ""));
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     const message = `connected as ${name}`;
     stream.resume().respond({ "grpc-status": 12, "grpc-message": message }, { endStream: true });
   });

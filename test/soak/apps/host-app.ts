@@ -38,7 +38,7 @@ const performers = new Map<string, Perform>();
 process.on("message", async (message: HostCall | "stop") => {
   if (message === "stop") {
     await host.stop();
-    process.disconnect();
+    process.disconnect?.();
     return;
   }
   const { id, client, isPlain, input, timeoutMs } = message;

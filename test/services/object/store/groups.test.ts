@@ -109,7 +109,7 @@ test("groups equal a plain computation, whatever is committed between the steps"
   const seed = inject("seed");
   const OBJECTS = 1_600;
   const sample = <T>(from: fc.Arbitrary<T>, numRuns: number) =>
-    fc.sample(from, { seed, numRuns, plugins: [fc.unbiased()] });
+    fc.sample<T>(from, { seed, numRuns, plugins: [fc.unbiased()] });
   const items = new Map((await sample(item, OBJECTS)).entries());
   const effects = [...items].map(([id, one]) => effectOf(id, one));
   const store = storeOf(["place", "tags", "kind"], effects, "tags");
