@@ -26,7 +26,7 @@ function values(): unknown[] {
   return [...primitives, ...plain, ...keys, ...builtIn, ...others].flatMap((value) => [value, [value], { value }]);
 }
 
-it("agrees with isDeepStrictEqual where all versions of Node.js do", () => {
+it("agrees with isDeepStrictEqual on common values", () => {
   const pairs = values().flatMap((one) => values().map((other) => [one, other]));
   expect(pairs.filter(([one, other]) => isEqual(one, other) !== isDeepStrictEqual(one, other))).toEqual([]);
 });

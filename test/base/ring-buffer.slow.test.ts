@@ -70,7 +70,6 @@ it("delivers every message intact from one thread to another", async () => {
   const program = `
     const { workerData: memory } = require("node:worker_threads");
     (async () => {
-      if (!("typescript" in process.features)) (await import(${JSON.stringify(import.meta.resolve("tsx/esm/api"))})).register();
       const { RingWriter } = await import(${JSON.stringify(module)});
       const writer = new RingWriter(memory, 0, ${ringBytes}, new Uint8Array(4));
       for (let number = 0; number < 5_000; ) {

@@ -6,8 +6,8 @@ import { Script } from "node:vm";
 import { parse, type Token, tokTypes } from "acorn";
 import { build } from "rolldown";
 
-// A third of a thread's start is spent on loading and compiling the same code as every other thread, and Node.js 20 has
-// no code cache for ES modules. It has one for scripts, so the tests' build turns each large module into a script.
+// A third of a thread's start is spent on loading and compiling the same code as every other thread, and a build can
+// fill a code cache with all functions only for a script. So the tests' build turns each large module into one.
 
 /** The packages that many threads load. lmdb finds its native library relative to its own modules. */
 const PACKAGES = { lmdb: "node-index.js", acorn: "dist/acorn.mjs", croner: "dist/croner.js" };

@@ -7,7 +7,7 @@ import { runAt, seedCommands } from "../../src/machine/command-clock.ts";
 import { COMMAND_READINGS, withReadings } from "../../src/tools/testing/globals/readings.ts";
 import { openInMemory, simulateCluster } from "../../src/tools/testing/index.ts";
 
-// Reads every source of time and randomness in every place. `Temporal` is among them if Node.js has it.
+// Reads every source of time and randomness in every place.
 
 interface Reading {
   time: number;

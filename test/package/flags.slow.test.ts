@@ -3,7 +3,6 @@ import { mkdtemp, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { hasConfigurationFile, isAtLeast } from "./launchers.ts";
 import { makeProject, type Project } from "./project.ts";
 
 // The threads to which a flag of Node.js applies (docs/runtime/deploying.md), for each way to give it. One run of an app serves many
@@ -132,37 +131,34 @@ it("without flags, every probe is false and every thread prints its warning", as
   for (const id of seen("threadId")) expect(stderr).toContain(`a warning of thread ${id}\n`);
 });
 
-describe.each(WAYS.filter((way) => way !== "a configuration file" || hasConfigurationFile(process.version)))(
-  "given by %s",
-  (way) => {
-    const rows = ROWS.filter(({ ways = WAYS }) => ways.includes(way));
-    let result: Awaited<ReturnType<typeof run>>;
-    beforeAll(async () => {
-      const flags = Object.fromEntries(rows.map(({ flag, value }) => [flag, value]));
-      result = await run(way, { ...flags, "disable-warning": ["PROBE"] });
-    });
+describe.each(WAYS)("given by %s", (way) => {
+  const rows = ROWS.filter(({ ways = WAYS }) => ways.includes(way));
+  let result: Awaited<ReturnType<typeof run>>;
+  beforeAll(async () => {
+    const flags = Object.fromEntries(rows.map(({ flag, value }) => [flag, value]));
+    result = await run(way, { ...flags, "disable-warning": ["PROBE"] });
+  });
 
-    it.each(rows)("the flag $flag applies to $applies", ({ flag, applies }) => {
-      expect(result.seen(flag)).toEqual([true, applies === "all threads", applies === "all threads"]);
-    });
+  it.each(rows)("the flag $flag applies to $applies", ({ flag, applies }) => {
+    expect(result.seen(flag)).toEqual([true, applies === "all threads", applies === "all threads"]);
+  });
 
-    it("--disable-warning applies to all threads", () => {
-      expect(result.stderr).not.toContain("a warning of thread");
-    });
+  it("--disable-warning applies to all threads", () => {
+    expect(result.stderr).not.toContain("a warning of thread");
+  });
 
-    it("--permission applies to all threads", async () => {
-      const { seen } = await run(way, {
-        [isAtLeast(process.version, "22.13") ? "permission" : "experimental-permission"]: true,
-        "allow-fs-read": ["*"],
-        "allow-fs-write": [project.folder],
-        "allow-worker": true,
-        "allow-addons": true,
-        "allow-child-process": true,
-      });
-      expect(seen("isRestricted")).toEqual([true, true, true]);
+  it("--permission applies to all threads", async () => {
+    const { seen } = await run(way, {
+      permission: true,
+      "allow-fs-read": ["*"],
+      "allow-fs-write": [project.folder],
+      "allow-worker": true,
+      "allow-addons": true,
+      "allow-child-process": true,
     });
-  },
-);
+    expect(seen("isRestricted")).toEqual([true, true, true]);
+  });
+});
 
 it("--cpu-prof writes a profile of each thread", async () => {
   const { cwd, seen } = await run("the command line", { "cpu-prof": true });

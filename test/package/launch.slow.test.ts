@@ -79,8 +79,7 @@ describe("an app", () => {
       "--allow-addons",
       "--allow-child-process",
     ];
-    const permission = process.versions.node.startsWith("20.") ? "--experimental-permission" : "--permission";
-    const flags = [permission, ...allowed, "app.mjs"];
+    const flags = ["--permission", ...allowed, "app.mjs"];
     const launch = { env: { DIRECTORY: "restricted", DURABILITY: "process" } };
     expect(await node(flags, launch)).toBe("ok\n");
     // The stores of a stopped cluster could not be flushed, so they count as those of a cluster that was killed.

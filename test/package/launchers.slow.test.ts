@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify, stripVTControlCharacters } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { APP_KINDS, checkLauncher, edit, launchersOf } from "./launchers.ts";
+import { APP_KINDS, checkLauncher, edit, LAUNCHERS } from "./launchers.ts";
 import { makeProject, type Project } from "./project.ts";
 
 let project: Project;
@@ -14,9 +14,7 @@ beforeAll(async () => {
 });
 afterAll(() => project[Symbol.asyncDispose]());
 
-const LAUNCHERS = launchersOf(process.version).filter(({ needs }) => needs === undefined);
-
-describe.each(LAUNCHERS)("under $name", (launcher) => {
+describe.each(LAUNCHERS.filter(({ needs }) => needs === undefined))("under $name", (launcher) => {
   it.each(APP_KINDS)("an app with %s starts, starts again, backs up, scrubs and attaches", (kind) =>
     checkLauncher(process.execPath, project.folder, launcher, kind),
   );

@@ -21,39 +21,27 @@ interface Launcher {
   readonly needs?: string;
 }
 
-export function isAtLeast(version: string, minimum: string): boolean {
-  return version.replace(/^v/, "").localeCompare(minimum, "en", { numeric: true }) >= 0;
-}
-
-export function hasConfigurationFile(version: string): boolean {
-  return isAtLeast(version, version.startsWith("v23.") ? "23.10" : "22.16");
-}
-
 const TSX = "../node_modules/tsx/dist/cli.mjs";
 const PM2 = ["../node_modules/pm2/bin/pm2-runtime", "start", "--no-autorestart"];
 
-/** @param version as in `process.version`. */
-export function launchersOf(version: string): Launcher[] {
-  const configured = { name: "a configuration file", args: ["--experimental-config-file=node.json", "src/app.js"] };
-  return [
-    { name: "node", args: ["src/app.js"] },
-    { name: "--watch", args: ["--watch", "src/app.js"], watches: ["app"] },
-    { name: "--watch-path", args: ["--watch-path=src", "src/app.js"], watches: ["app", "module"] },
-    { name: "--test", args: ["--test", "src/app.js"] },
-    ...(hasConfigurationFile(version) ? [configured] : []),
-    { name: "tsx", args: [TSX, "src/app.ts"] },
-    { name: "tsx watch", args: [TSX, "watch", "src/app.ts"], watches: ["app"] },
-    { name: "node:cluster", args: ["primary.js", "src/app.js"] },
-    {
-      name: "nodemon",
-      args: ["../node_modules/nodemon/bin/nodemon.js", "--no-update-notifier", "src/app.js"],
-      watches: ["app", "module"],
-      needs: "nodemon@3.1.15",
-    },
-    { name: "pm2", args: [...PM2, "src/app.js"], needs: "pm2@7.0.4" },
-    { name: "pm2 in cluster mode", args: [...PM2, "--instances", "1", "src/app.js"], needs: "pm2@7.0.4" },
-  ];
-}
+export const LAUNCHERS: readonly Launcher[] = [
+  { name: "node", args: ["src/app.js"] },
+  { name: "--watch", args: ["--watch", "src/app.js"], watches: ["app"] },
+  { name: "--watch-path", args: ["--watch-path=src", "src/app.js"], watches: ["app", "module"] },
+  { name: "--test", args: ["--test", "src/app.js"] },
+  { name: "a configuration file", args: ["--experimental-config-file=node.json", "src/app.js"] },
+  { name: "tsx", args: [TSX, "src/app.ts"] },
+  { name: "tsx watch", args: [TSX, "watch", "src/app.ts"], watches: ["app"] },
+  { name: "node:cluster", args: ["primary.js", "src/app.js"] },
+  {
+    name: "nodemon",
+    args: ["../node_modules/nodemon/bin/nodemon.js", "--no-update-notifier", "src/app.js"],
+    watches: ["app", "module"],
+    needs: "nodemon@3.1.15",
+  },
+  { name: "pm2", args: [...PM2, "src/app.js"], needs: "pm2@7.0.4" },
+  { name: "pm2 in cluster mode", args: [...PM2, "--instances", "1", "src/app.js"], needs: "pm2@7.0.4" },
+];
 
 /** The code of each kind of app. `start` defines `handle`, `cluster` and `add`, which counts the runs. */
 const APPS = {

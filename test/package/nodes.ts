@@ -4,17 +4,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs, promisify } from "node:util";
-import { APP_KINDS, checkLauncher, launchersOf } from "./launchers.ts";
+import { APP_KINDS, checkLauncher, LAUNCHERS } from "./launchers.ts";
 
 /*
- * Packs the package, installs it as a user would, and runs the README's programs under several versions of Node, which
+ * Packs the package, installs it as a user would, and runs the README's programs under the given versions of Node, which
  * npm installs. Each also runs all launchers, including those that need a package, and the tests of flags and of loading
  * TypeScript. It needs a registry, so it is not part of the test suite. Exits with code 1 if any step fails.
  *
- *     npx tsx test/package/nodes.ts [--node 20.20,22,24,26]
+ *     npx tsx test/package/nodes.ts [--node 26,26.15]
  */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const { values: args } = parseArgs({ options: { node: { type: "string", default: "20.20,22,24,26" } } });
+const { values: args } = parseArgs({ options: { node: { type: "string", default: "26" } } });
 const run = promisify(execFile);
 
 const temporary = await mkdtemp(join(tmpdir(), "flotilla-nodes-"));
@@ -49,21 +49,18 @@ async function check(version: string, tarball: string): Promise<void> {
     ["--version"],
     ["quickstart.js"],
     ["leader-lost.js"],
+    ["counter.ts"],
     ["--import", "tsx", "counter.ts"],
     ["node_modules/flotilla/dist/cli/main.js", "demo", "--help"],
     ["node_modules/flotilla/dist/cli/main.js", "inspect", "data"],
     ["node_modules/flotilla/dist/cli/main.js", "lab", "InitialElection3A"],
   ];
-  // Versions of Node that run TypeScript natively need no loader.
-  const { stdout: types } = await run(node, ["-p", "process.features.typescript"], { cwd: project });
-  if (/strip|transform/.test(types)) programs.push(["counter.ts"]);
   for (const program of programs) {
     const { stdout } = await run(node, program, { cwd: project });
     console.log(`Node ${version}: ${program.join(" ")}: ${stdout.trim().split("\n").at(-1)}`);
   }
-  const launchers = launchersOf((await run(node, ["--version"])).stdout.trim());
-  await install([...new Set(launchers.flatMap(({ needs }) => needs ?? []))]);
-  for (const launcher of launchers) {
+  await install([...new Set(LAUNCHERS.flatMap(({ needs }) => needs ?? []))]);
+  for (const launcher of LAUNCHERS) {
     for (const kind of APP_KINDS) await checkLauncher(node, project, launcher, kind);
     console.log(`Node ${version}: both apps run under ${launcher.name}`);
   }

@@ -6,8 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 // What the scripts that check docs/runtime/installing.md and examples/next.md share. They install the latest version of
-// each tool, since a recipe must work with that. So they need a registry and a Node that those support, and are not part
-// of the test suite.
+// each tool, since a recipe must work with that. So they need a registry, and are not part of the test suite.
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const PAGES = ["docs/runtime/installing.md", "examples/next.md"];

@@ -1,7 +1,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, mkdtemp, readdir, readFile, realpath, rename, writeFile } from "node:fs/promises";
-import Module, { createRequire } from "node:module";
+import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
@@ -297,8 +297,7 @@ describe("TypeScript in an app that does not run under tsx", () => {
     expect(await readFile(join(folder, "runs"), "utf8")).toBe("x");
   });
 
-  // On Node.js 20, tsx runs in the thread of the module hooks, where esbuild always keeps its process.
-  it.runIf(process.platform === "linux" && "registerHooks" in Module)("leaves no process of esbuild", async () => {
+  it.runIf(process.platform === "linux")("leaves no process of esbuild", async () => {
     const app = `import { readdirSync, readFileSync } from "node:fs";
       import { Supervisor } from "flotilla";
       const supervisor = await Supervisor.start({ peers: 1, machine: new URL("./machine.ts", import.meta.url) });

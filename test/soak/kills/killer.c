@@ -125,7 +125,7 @@ OPEN(open64)
 WRAP(int, mkdir, (const char *path, mode_t mode), (path, mode), on_path("mkdir", path))
 WRAP(int, rmdir, (const char *path), (path), on_path("rmdir", path))
 WRAP(int, unlink, (const char *path), (path), on_path("unlink", path))
-/* From Node.js 23 on, `rmSync` calls the C++ library, which uses these two. */
+/* `rmSync` calls the C++ library, which uses these two. */
 WRAP(int, remove, (const char *path), (path), on_path("unlink", path))
 WRAP(int, unlinkat, (int folder, const char *name, int flags), (folder, name, flags),
      if (folder == AT_FDCWD) on_path("unlink", name); else on_file("unlink", folder))

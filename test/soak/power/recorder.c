@@ -176,7 +176,7 @@ int rename(const char *from, const char *to) {
   }
 REMOVER(unlink)
 REMOVER(rmdir)
-/* From Node.js 23 on, `rmSync` calls the C++ library, which uses these two. */
+/* `rmSync` calls the C++ library, which uses these two. */
 REMOVER(remove)
 
 int unlinkat(int folder, const char *name, int flags) {

@@ -168,19 +168,14 @@ const INVALID: Record<string, readonly [outcome: string, Frames]> = {
   "Huffman EOS": ["connection 9", endingIn(0, 1, 0x61, 0x84, 0xff, 0xff, 0xff, 0xff)],
 };
 
-/** Node.js 20 has nghttp2 1.61, which checks PRIORITY frames. The versions in Node.js 22 and 24 ignore them. */
-const IGNORES_PRIORITY = Number(process.versions["nghttp2"]?.split(".")[1]) > 61;
-
 /** Where `node:http2` accepts what this server rejects. */
 const DIFFERENCES: Record<string, string> = {
   "lower stream": "nghttp2 ignores it; section 5.1.1 demands an error of the connection",
   "data after a reset": "nghttp2 ignores it; section 6.1 demands an error of the stream",
   "headers after a reset": "nghttp2 ignores them; section 5.1.1 forbids reusing an identifier",
   "line feed in a value": "Node drops the header; section 8.2.1 makes the request malformed",
-  ...(IGNORES_PRIORITY && {
-    "priority on stream 0": "nghttp2 ignores it; section 6.3 demands an error of the connection",
-    "priority that depends on itself": "nghttp2 ignores it; section 5.3.1 of RFC 7540 forbids it",
-  }),
+  "priority on stream 0": "nghttp2 ignores it; section 6.3 demands an error of the connection",
+  "priority that depends on itself": "nghttp2 ignores it; section 5.3.1 of RFC 7540 forbids it",
 };
 
 async function outcomeOf(port: number, frames: Buffer[]): Promise<string> {

@@ -62,7 +62,7 @@ test.each([
   expect(await warningsOf(expression, { solo: true })).toEqual(naming(called));
 });
 
-describe.skipIf(!("Temporal" in globalThis))("Temporal.Now", () => {
+describe("Temporal.Now", () => {
   test.each(["zonedDateTimeISO", "plainDateTimeISO", "plainDateISO", "plainTimeISO"])(
     "%s gets a warning only without a zone",
     async (name) => {
