@@ -9,10 +9,8 @@ updates:
         dependency-type: development
         update-types: [minor, patch]
     ignore:
-      # Their major versions follow the oldest Node.js that flotilla supports.
+      # Its major version follows the oldest Node.js that flotilla supports.
       - dependency-name: "@types/node"
-        update-types: ["version-update:semver-major"]
-      - dependency-name: hono
         update-types: ["version-update:semver-major"]
 
   - package-ecosystem: npm

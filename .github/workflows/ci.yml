@@ -14,12 +14,12 @@ jobs:
       fail-fast: false
       matrix:
         # Together, these are `.ci/run` without arguments.
-        parts: [checks oldest, 1/4, 2/4, 3/4, 4/4]
+        parts: [checks core, 1/4, 2/4, 3/4, 4/4]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     container:
       # The tests are written for Debian 12's versions of etcd, RabbitMQ and C raft.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # They also mount disks, and leave orphans for an init process to reap.
       options: --init --privileged
     steps:
@@ -46,7 +46,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       # With --page, the demo would wait for Ctrl-C.
       - run: npm start

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 150
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init --privileged
     env:
       FLOTILLA_TEST_REQUIRE_PROGRAMS: "1"
