@@ -14,7 +14,7 @@ await runScript({
   name: "archive",
   summary: "what the service's archive costs, beside SQLite with Litestream; needs minio and litestream",
   options: {
-    rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
+    rivals: folderOption("where `npm install better-sqlite3` was run"),
     parts: option(someOf(["traffic", "rate", "recovery"]), "what is measured", "traffic,rate,recovery"),
     orders: option(COUNT, "traffic and rate: how many are stored at first", "20000", "1000"),
     writeSeconds: option(COUNT, "traffic: how long the service writes; the default includes a base", "360", "5"),

@@ -25,7 +25,7 @@ await runScript({
   name: "history",
   summary: "the cost of the history of objects, beside SQLite with an audit trigger",
   options: {
-    rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
+    rivals: folderOption("where `npm install better-sqlite3` was run"),
     before: folderOption("a checkout with an earlier build; compares only classes without history"),
     objects: option(listOf(integer(FEW_OBJECTS, 1e12)), "numbers of accounts", "10000,500000"),
     outstanding: option(listOf(CLIENT_COUNT), "numbers of calls in flight", "1,64"),

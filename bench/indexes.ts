@@ -63,7 +63,7 @@ function sqlite(module: string, folder: string): Subject {
 await runScript({
   name: "indexes",
   summary: "indexes beside SQLite, in one process",
-  positionals: "[folder in which `npm install better-sqlite3` was run (@12 for Node.js 20)] [objects...]",
+  positionals: "[folder in which `npm install better-sqlite3` was run] [objects...]",
   options: {
     ...SCRIPT_TIMES,
     warmUp: { ...SCRIPT_TIMES.warmUp, quick: "0.2" },

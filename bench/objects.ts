@@ -28,7 +28,7 @@ Contestants:
   options: {
     contestants: option(someOf(CONTESTANTS), "who runs the cases", CONTESTANTS.join()),
     before: folderOption("a checkout with an earlier build"),
-    rivals: folderOption("where `npm install better-sqlite3 workerd` was run (better-sqlite3@12 for Node.js 20)"),
+    rivals: folderOption("where `npm install better-sqlite3 workerd` was run"),
     ...SCRIPT_TIMES,
     profile: PROFILE,
   },

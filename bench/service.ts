@@ -19,7 +19,7 @@ await runScript({
   name: "service",
   summary: "a service for orders beside SQLite and PostgreSQL, each run in a fresh process; needs Linux",
   options: {
-    rivals: folderOption("where `npm install better-sqlite3` was run (@12 for Node.js 20)"),
+    rivals: folderOption("where `npm install better-sqlite3` was run"),
     before: folderOption("a checkout with an earlier build"),
     loads: option(someOf(Object.keys(LOADS) as (keyof typeof LOADS)[]), "the requests", "mix,view"),
     orders: option(COUNT, "how many are stored at first", "100000", "1000"),

@@ -15,7 +15,7 @@ export async function compile(folder: string, entryPoints: string[]): Promise<vo
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     external: ["cloudflare:workers"],
   });
 }
