@@ -9,6 +9,8 @@ updates:
         dependency-type: development
         update-types: [minor, patch]
     ignore:
+      # Later versions encode some values differently, and a logged command must write the same bytes in every release.
+      - dependency-name: msgpackr
       # Its major version follows the oldest Node.js that flotilla supports.
       - dependency-name: "@types/node"
         update-types: ["version-update:semver-major"]
