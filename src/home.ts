@@ -8,7 +8,7 @@ import { VERSION } from "./version.ts";
 // leaves those files behind, and the installed package's files are used instead.
 
 // npm only warns of `engines`. On an older Node.js, a missing built-in would look like a fault of a peer or its store.
-if (process.versions["bun"] === undefined && Number.parseInt(process.versions.node, 10) < 26) {
+if (Number.parseInt(process.versions.node, 10) < 26) {
   throw new Error(`flotilla needs Node.js 26 or later, and this is ${process.versions.node}. Upgrade Node.js`);
 }
 

@@ -11,8 +11,6 @@ import { Transport } from "./s3-transport.ts";
 // Loads and configures the AWS SDK. It is the client that finds every kind of credentials, including those of roles.
 
 const PACKAGE = "@aws-sdk/client-s3";
-/** Without it, the SDK warns on stderr that its later versions will need a later Node.js. */
-const QUIET = "AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED";
 /** The region that stores without regions expect or accept. */
 const DEFAULT_REGION = "us-east-1";
 /** The statuses with which stores refuse credentials. The names of their errors differ. */
@@ -45,7 +43,7 @@ export function loadSdk(url: string): typeof Sdk {
  * in the middle of an upload Node.js waits twice as long.
  */
 export async function connect(sdk: typeof Sdk, silenceMs: number): Promise<Connection> {
-  const standard = quietly(() => new sdk.S3Client({})).config;
+  const standard = new sdk.S3Client({}).config;
   const endpoint = await standard.serviceConfiguredEndpoint?.();
   if (endpoint !== undefined) checkEndpoint(endpoint);
   const transport = new Transport(sdk, silenceMs);
@@ -108,16 +106,6 @@ async function regionOf(standard: () => Promise<string>, hasEndpoint: boolean): 
 
 function variable(name: string): string | undefined {
   return process.env[name]?.trim() || undefined;
-}
-
-function quietly<Result>(create: () => Result): Result {
-  if (process.env[QUIET] !== undefined) return create();
-  process.env[QUIET] = "true";
-  try {
-    return create();
-  } finally {
-    delete process.env[QUIET];
-  }
 }
 
 /** The message does not quote the endpoint, which may have a password. */

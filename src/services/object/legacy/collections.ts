@@ -157,13 +157,12 @@ export class TrackedSet extends Set<unknown> {
   }
 }
 
-// These methods of newer Node versions would bypass `#entries`, so they run on a plain copy.
+// These methods would bypass `#entries`, so they run on a plain copy.
 for (const name of [
   ...["union", "intersection", "difference", "symmetricDifference"],
   ...["isSubsetOf", "isSupersetOf", "isDisjointFrom"],
 ]) {
-  const method: unknown = Reflect.get(Set.prototype, name);
-  if (typeof method !== "function") continue;
+  const method = Reflect.get(Set.prototype, name) as (other: unknown) => unknown;
   Object.defineProperty(TrackedSet.prototype, name, {
     value: function (this: TrackedSet, other: unknown): unknown {
       return method.call(new Set(this), other);
