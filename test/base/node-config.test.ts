@@ -25,8 +25,7 @@ it.each([
 it("each kind of value becomes flags", () => {
   const nodeOptions = { conditions: ["a", "b"], import: "./a.js", "trace-warnings": true, addons: false };
   const flags = ["--conditions=a", "--conditions=b", "--import=./a.js", "--trace-warnings"];
-  expect(flagsInConfig(saved({ nodeOptions }), 24, false)).toEqual([...flags, "--no-addons"]);
-  expect(flagsInConfig(saved({ nodeOptions }), 22, false)).toEqual(flags);
+  expect(flagsInConfig(saved({ nodeOptions }), 26, false)).toEqual([...flags, "--no-addons"]);
 });
 
 it("the section `permission` counts if Node.js has applied it", () => {
@@ -36,12 +35,12 @@ it("the section `permission` counts if Node.js has applied it", () => {
 });
 
 it("of several configurations, that of the running version counts", () => {
-  const configs = [22, 24, 26].map((nodeVersion) => ({
+  const configs = [24, 26, 28].map((nodeVersion) => ({
     nodeVersion,
     config: { nodeOptions: { conditions: `v${nodeVersion}` } },
   }));
-  expect(flagsInConfig(saved({ configs }), 24, false)).toEqual(["--conditions=v24"]);
-  expect(flagsInConfig(saved({ configs }), 22, false)).toEqual([]);
+  expect(flagsInConfig(saved({ configs }), 26, false)).toEqual(["--conditions=v26"]);
+  expect(flagsInConfig(saved({ configs }), 27, false)).toEqual([]);
 });
 
 /** `appFlags` in a process that was started with these flags. */

@@ -25,19 +25,18 @@ interface Config {
 
 /**
  * The flags that a configuration file gives, as on the command line.
- * @param major the version of Node.js. Version 22 ignores everything but `nodeOptions`, and options that are `false`.
- * @param isRestricted whether the permission model is on. The section `permission` turns it on, where Node.js knows it.
+ * @param major the version of Node.js, which selects one of several configurations.
+ * @param isRestricted whether the permission model is on. The section `permission` turns it on.
  * @throws if the file cannot be read or parsed.
  */
 export function flagsInConfig(path: string, major: number, isRestricted: boolean): string[] {
   const file: Config = JSON.parse(decodeText(readFileSync(path)));
-  const isComplete = major >= 24;
-  const ofVersion = isComplete ? file.configs?.find(({ nodeVersion }) => nodeVersion === major)?.config : undefined;
+  const ofVersion = file.configs?.find(({ nodeVersion }) => nodeVersion === major)?.config;
   const { nodeOptions, permission } = ofVersion ?? file;
-  const permissions = isComplete && isRestricted && permission && { permission: true, ...permission };
+  const permissions = isRestricted && permission && { permission: true, ...permission };
   return [nodeOptions, permissions].flatMap((options) =>
     Object.entries(options || {}).flatMap(([name, value]) => {
-      if (value === false) return isComplete ? [`--no-${name}`] : [];
+      if (value === false) return [`--no-${name}`];
       return value === true ? [`--${name}`] : [value].flat().map((item) => `--${name}=${item}`);
     }),
   );

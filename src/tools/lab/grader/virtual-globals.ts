@@ -40,12 +40,7 @@ export function installVirtualGlobals(): void {
   });
   const log = (host: Host, ...args: unknown[]) => host.log(format(...args));
   replace(console, gradedHost, { log, info: log, debug: log, warn: log, error: log });
-  const write = (host: Host, chunk: unknown) => {
-    const text = String(chunk);
-    // When tsx misses its cache, it forwards the compiler's empty output. A line for it would make two runs of a seed differ.
-    if (text !== "") host.log(text.trimEnd());
-    return true;
-  };
+  const write = (host: Host, text: unknown) => host.log(String(text).trimEnd()) ?? true;
   for (const stream of [process.stdout, process.stderr]) replace(stream, gradedHost, { write });
   interceptRealWork(() => {
     const { owner, realWork } = gradedHost() ?? {};
