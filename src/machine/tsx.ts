@@ -1,21 +1,26 @@
 import Module from "node:module";
 import { register as registerCommonJs } from "tsx/cjs/api";
 import { register as registerModules } from "tsx/esm/api";
+import { virtualHosts } from "../base/system/virtual-hosts.ts";
 import { pauseCommand } from "./command-clock.ts";
 
 // Registers tsx's loader. Import this file by its URL only: most threads do not need tsx, and a bundler must not follow
 // it to esbuild, which does not work inside a bundle.
 //
 // tsx must compile with the real clock. It dates the entries of its cache, and deletes those that have the fixed time
-// that a module sees while it loads. Each thread would then run esbuild for each file, at each start.
+// that a module sees while it loads. Each thread would then run esbuild for each file, at each start. It must have real random
+// numbers too: it draws some when it misses its cache, so a seed would give another run the second time.
 
 type LoadHook = (...args: unknown[]) => unknown;
 type CommonJsModule = { _compile(...args: unknown[]): unknown };
 
+/** The handlers for CommonJS that tsx replaces. That of `.js` also gets unknown extensions, such as `.cts`. */
+const EXTENSIONS = [".js", ".jsx", ".mjs", ".ts", ".tsx"] as const;
+
 /** The parts of `node:module` in which tsx installs itself. */
 const node = Module as unknown as {
   registerHooks: (hooks: { load: LoadHook }) => unknown;
-  readonly _extensions: { ".ts": (module: CommonJsModule, file: string) => unknown };
+  readonly _extensions: Record<(typeof EXTENSIONS)[number], (module: CommonJsModule, file: string) => unknown>;
 };
 
 /** The loader of this thread. Overlapping imports share it, since hooks can only be removed in reverse order. */
@@ -27,7 +32,10 @@ let loader: { readonly hooks: readonly (() => unknown)[]; users: number } | unde
  * @returns a function that removes the loader again, unless another caller still needs it.
  */
 export function registerTsx(): () => Promise<void> {
-  loader ??= { hooks: [registerModulesWithRealClock(), registerCommonJs(), compileCommonJsWithRealClock()], users: 0 };
+  loader ??= {
+    hooks: [registerModulesWithRealClock(), registerCommonJs(), ...EXTENSIONS.map(compileWithRealClock)],
+    users: 0,
+  };
   const current = loader;
   current.users++;
   return async () => {
@@ -48,9 +56,20 @@ function registerModulesWithRealClock(): () => unknown {
   }
 }
 
+/** Gives the running code real clocks and random numbers until the returned function is called. */
+function useRealClock(): () => void {
+  const resumeCommand = pauseCommand();
+  const host = virtualHosts.getStore();
+  virtualHosts.enterWith(undefined);
+  return () => {
+    virtualHosts.enterWith(host);
+    resumeCommand();
+  };
+}
+
 function withRealClock(load: LoadHook): LoadHook {
   return (...args) => {
-    const resume = pauseCommand();
+    const resume = useRealClock();
     try {
       return load(...args);
     } finally {
@@ -60,10 +79,10 @@ function withRealClock(load: LoadHook): LoadHook {
 }
 
 /** tsx's handler also runs the module, by calling `_compile`. The real clock must end there. */
-function compileCommonJsWithRealClock(): () => void {
-  const handler = node._extensions[".ts"];
-  node._extensions[".ts"] = (module, file) => {
-    const resume = pauseCommand();
+function compileWithRealClock(extension: (typeof EXTENSIONS)[number]): () => void {
+  const handler = node._extensions[extension];
+  node._extensions[extension] = (module, file) => {
+    const resume = useRealClock();
     const run = module._compile;
     module._compile = (...args) => {
       resume();
@@ -77,6 +96,6 @@ function compileCommonJsWithRealClock(): () => void {
     }
   };
   return () => {
-    node._extensions[".ts"] = handler;
+    node._extensions[extension] = handler;
   };
 }

@@ -284,6 +284,24 @@ describe("TypeScript in an app that does not run under tsx", () => {
     expect(await run(folder, [], { TMPDIR, ESBUILD_BINARY_PATH: process.execPath })).toEqual(expected);
   });
 
+  it.each(["mts", "cts"])(
+    "leaves the seeded random numbers of clock.run alone while it compiles a .%s file",
+    async (extension) => {
+      const app = `import { simulateCluster } from "flotilla/testing";
+      const outer = await simulateCluster({ seed: 1 });
+      const drawn = await outer.clock.run(async () => {
+        const machine = new URL("./machine.${extension}", import.meta.url);
+        await (await simulateCluster({ seed: 1, machine })).stop();
+        return Math.random();
+      });
+      await outer.stop();
+      console.log(drawn);`;
+      const folder = await appWith({ "app.mjs": app, [`machine.${extension}`]: machineOf("1"), "tmp/.keep": "" });
+      const TMPDIR = join(folder, "tmp");
+      expect(await run(folder, [], { TMPDIR })).toBe(await run(folder, [], { TMPDIR }));
+    },
+  );
+
   it("is loaded if nothing can be written to the temporary folder", async () => {
     const app = APP.replace("peers: 1", `peers: 1, directory: "data"`);
     const folder = await appWith({ "app.mjs": app, "machine.ts": machineOf("1"), file: "" });

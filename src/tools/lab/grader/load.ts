@@ -78,7 +78,7 @@ function hookResolution(): void {
 }
 
 /**
- * Runs the synchronous loaders that are registered so far outside the sandbox. tsx works on files when it misses its cache,
+ * Runs the synchronous loaders that are registered so far outside the sandbox. tsx draws random numbers when it misses its cache,
  * which would otherwise count as the solution's, and make two runs with one seed differ.
  */
 function keepLoadersOutside(): void {

@@ -1,5 +1,6 @@
-import { AsyncLocalStorage } from "node:async_hooks";
+import type { AsyncLocalStorage } from "node:async_hooks";
 import type { Random } from "../../../base/random.ts";
+import { virtualHosts } from "../../../base/system/virtual-hosts.ts";
 
 /** The time and randomness of some asynchronous code: a call of `clock.run`, or a peer in the grader. */
 export interface Host {
@@ -18,7 +19,7 @@ export interface Host {
 }
 
 /** The host in which the running code was started. */
-export const hosts = new AsyncLocalStorage<Host | undefined>();
+export const hosts = virtualHosts as AsyncLocalStorage<Host | undefined>;
 
 /** The host of the running code. Code without one gets Node's own functions. */
 export function currentHost(): Host | undefined {
