@@ -100,6 +100,17 @@ test.each([
   }
 });
 
+test("a peer with a machine in TypeScript loads no tool", async () => {
+  await project.write("machine.ts", "export default class { apply() {} query() {} snapshot(): void {} restore() {} }");
+  const { threads } = await run(`
+    import { Supervisor } from "flotilla";
+    const machine = new URL("./machine.ts", import.meta.url);
+    await (await Supervisor.start({ peers: 1, machine, snapshotEvery: 0 })).stop();`);
+  const modules = threadsOf(threads, PEER).flatMap((thread) => thread.modules);
+  expect(modules).toContain("machine/tsx");
+  expect(modules.filter((module) => TOOLS.some((path) => module.startsWith(path)))).toEqual([]);
+});
+
 test("the dashboard loads Hono, and no other tool", async () => {
   const { threads } = await run(`import "flotilla/dashboard";`);
   expect(threads).toHaveLength(1);
