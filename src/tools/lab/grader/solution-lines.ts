@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { headlineOf, isError } from "../../../base/errors/thrown.ts";
 
 /** Enough to reach the solution's line from within Node's module loader. */
-const STACK_FRAMES = 40;
+export const STACK_FRAMES = 40;
 
 /** An error with the solution's lines of its stack. */
 export function withLines(thrown: unknown): string {

@@ -7,7 +7,7 @@ import { serviceTests } from "./kv/tests.ts";
 import { serviceTimelineOf } from "./kv/timeline.ts";
 import { loadService, loadSolution } from "./load.ts";
 import type { Actor, Sandbox } from "./sandbox.ts";
-import { currentLines } from "./solution-lines.ts";
+import { currentLines, STACK_FRAMES } from "./solution-lines.ts";
 import {
   ENTRIES,
   EXITING,
@@ -30,6 +30,7 @@ const LAST_EVENTS = { script: 30, lab: 30, search: 100 };
 const MAX_MICROTASKS = 200_000;
 
 process.setSourceMapsEnabled(true);
+Error.stackTraceLimit = STACK_FRAMES;
 
 /** See `Outcome.startedThreads`. */
 let startedThreads = 0;

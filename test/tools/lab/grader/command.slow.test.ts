@@ -156,13 +156,13 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     expect(run.command).toMatch(/--raft ['"]my raft\.c?[jt]s['"] /);
   });
 
-  test("the error of a required file names the line that required it", async () => {
+  test.each(["cjs", "cts"])("the error of a required file names the line in %s that required it", async (extension) => {
     const { lab } = await project({
-      "raft.cjs": `\nrequire("./broken.cjs");\n${solution("").replace("export default", "module.exports =")}`,
+      [`raft.${extension}`]: `\nrequire("./broken.cjs");\n${solution("").replace("export default", "module.exports =")}`,
       "broken.cjs": "null.x;",
     });
-    const { code, err } = await lab("--raft", "raft.cjs", ELECTION);
-    expect(err).toMatch(/TypeError.*raft\.cjs:2:1/s);
+    const { code, err } = await lab("--raft", `raft.${extension}`, ELECTION);
+    expect(err).toMatch(/TypeError.*raft\.c[jt]s:2:1/s);
     expect(code).toBe(2);
   });
 
