@@ -63,7 +63,7 @@ function overlapIn(views: readonly NodeJS.TypedArray[]): NodeJS.TypedArray | und
 }
 
 /** Whether an object is immutable at every depth. */
-function isConstant(value: object, classes: Classes): boolean {
+export function isConstant(value: object, classes: Classes): boolean {
   if (Object.isExtensible(value)) return false;
   const reached = new Set([value]);
   for (const part of reached) {

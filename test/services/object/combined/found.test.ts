@@ -18,6 +18,10 @@ const HISTORIES: Record<string, History> = {
     calls(0, run(putThis)),
     calls(1, run({ do: "remove", at: "map", index: 0 })),
   ],
+  "two fields that got one constant in different calls can be migrated": [
+    calls(0, run({ do: "assign", field: "bulk", value: "constant" })),
+    calls(0, run({ do: "assign", field: "legacy", value: "constant" })),
+  ],
 };
 
 test.each(Object.entries(HISTORIES))("%s", async (_, history) => {

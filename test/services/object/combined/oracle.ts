@@ -1,7 +1,7 @@
 import type { ScheduleOptions } from "../../../../src/services/object/methods/in-methods.ts";
 import type { Call, Id, Step } from "./history.ts";
 import { type Cell, cellClass, Planned, RELEASES, type Runtime } from "./releases.ts";
-import { copy, isObject, print } from "./values.ts";
+import { canChange, copy, print } from "./values.ts";
 
 // What the manual promises, on plain instances and one sorted list of timers. A call works on copies, so to undo it is
 // to forget them.
@@ -257,9 +257,9 @@ export class Oracle {
     this.#commit(() => {
       const stored = this.#load(id, before);
       const old = { legacy: Reflect.get(stored.instance, "legacy") };
-      // `migrate` obtains these fields from `this`, so none of them may be the object that it reads from `old`.
+      // `migrate` obtains these fields from `this`, so none of them may be the mutable object that it reads from `old`.
       const obtained = ["favourite", "added", "bulk"].map((field) => Reflect.get(stored.instance, field));
-      if (isObject(old.legacy) && obtained.includes(old.legacy)) throw CANNOT_LOAD;
+      if (obtained.includes(old.legacy) && canChange(old.legacy)) throw CANNOT_LOAD;
       Reflect.deleteProperty(stored.instance, "legacy");
       try {
         stored.instance.migrate(before.version, old);

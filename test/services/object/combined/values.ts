@@ -96,6 +96,11 @@ export function reachable(root: unknown): Set<Any> {
   return found;
 }
 
+/** Whether any object that can be reached from a value can change. */
+export function canChange(root: unknown): boolean {
+  return [...reachable(root)].some((part) => !Object.isFrozen(part) || isCollection(part) || isOpaque(part));
+}
+
 /** A deep copy with shared references, cycles and locks. @param copies what stands for an object in the copy. */
 export function copy<Value>(value: Value, copies = new Map<unknown, Any>()): Value {
   if (!isObject(value as unknown)) return value;

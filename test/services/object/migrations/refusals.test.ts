@@ -108,3 +108,18 @@ test.each([
   await Promise.allSettled([(await deploy(Next)).view()]);
   expect(Next.runs).toBe(1);
 });
+
+test("two fields may hold one constant, unless a part of it can change", async () => {
+  const migrated = async (shared: object) => {
+    class Sharing extends Shop {
+      share() {
+        Object.assign(this, { gone: shared, price: shared });
+      }
+    }
+    const { deploy } = releases();
+    await (await deploy(Sharing)).share();
+    return (await deploy(next(1, "this.result = [old.gone.tags.length, this.price.tags.length];"))).view();
+  };
+  expect(await migrated(Object.freeze({ tags: Object.freeze(["a"]) }))).toEqual([1, 1]);
+  await expect(migrated(Object.freeze({ tags: ["a"] }))).rejects.toThrow("uses both old.gone and this.price");
+});

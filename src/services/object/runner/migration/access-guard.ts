@@ -1,7 +1,7 @@
 import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { isObject } from "../../../../base/is-object.ts";
 import { objectsOf } from "../../state/detach.ts";
-import { LinkingEncoder } from "../../state/exact-copy.ts";
+import { isConstant, LinkingEncoder } from "../../state/exact-copy.ts";
 import { FieldWatch } from "../../state/field-watch.ts";
 import type { Fields } from "../../state/properties.ts";
 import type { Classes } from "../../values/classes.ts";
@@ -14,7 +14,8 @@ import { readsOfOld } from "./reads-of-old.ts";
  * expect either that or a copy, so a migration is refused where the two would differ:
  *
  * 1. It obtains the object of a stored field from both sides. This throws at the second access, since a loop over one
- *    side that appends to the other would never end.
+ *    side that appends to the other would never end. An object that is frozen at every depth is exempt: nothing can change it,
+ *    and whether two fields share it may depend on when the instance was last loaded.
  * 2. It changes an object of `old` that `this` holds too: in its unassigned field, or in an assigned one when `old` is
  *    read again.
  * 3. The object skips a version, and `old.x` is read after `this.x` has changed. An object that had stopped at the
@@ -103,7 +104,9 @@ export class AccessGuard {
 
   #obtain(side: "old" | "this", field: string, value: object): void {
     const other = this.#obtained[side === "old" ? "this" : "old"].get(value);
-    if (other !== undefined) this.#refuse(side === "old" ? bothSides(field, other) : bothSides(other, field));
+    if (other !== undefined && !isConstant(value, this.#start.classes)) {
+      this.#refuse(side === "old" ? bothSides(field, other) : bothSides(other, field));
+    }
     if (!this.#obtained[side].has(value)) this.#obtained[side].set(value, field);
   }
 
