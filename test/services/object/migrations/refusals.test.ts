@@ -48,6 +48,7 @@ describe.each([
   test.each([
     [1, "this.price.amount *= 100; old.price;", `${BOTH}.*const before = structuredClone\\(this.price\\)`],
     [1, "old.price; this.price;", BOTH],
+    [1, "this.price.amount *= 100; Object.freeze(this.price); old.price;", BOTH],
     [1, "old.price; try { this.price; } catch {}", BOTH],
     [1, "this.price; try { old.price; } catch { throw new Error('other'); }", BOTH],
     [1, "this.result = { old }; this.price.amount *= 100;", BOTH],

@@ -14,7 +14,7 @@ import { readsOfOld } from "./reads-of-old.ts";
  * expect either that or a copy, so a migration is refused where the two would differ:
  *
  * 1. It obtains the object of a stored field from both sides. This throws at the second access, since a loop over one
- *    side that appends to the other would never end. An object that is frozen at every depth is exempt: nothing can change it,
+ *    side that appends to the other would never end. An object that was stored frozen at every depth is exempt: nothing can change it,
  *    and whether two fields share it may depend on when the instance was last loaded.
  * 2. It changes an object of `old` that `this` holds too: in its unassigned field, or in an assigned one when `old` is
  *    read again.
@@ -50,6 +50,8 @@ export class AccessGuard {
   readonly #watch: FieldWatch;
   /** By stored object, the first field through which each side has obtained it. */
   readonly #obtained = { old: new Map<object, string>(), this: new Map<object, string>() };
+  /** Whether an object was a constant when it was first obtained. `migrate` may change it and then freeze it. */
+  readonly #wasConstant = new Map<object, boolean>();
   /** The texts of the objects that must be compared, from before `migrate` could change them. */
   readonly #texts = new Map<object, string | undefined>();
   /** By field of `old`, the assigned field of `this` that held its object when it was read again. */
@@ -104,7 +106,8 @@ export class AccessGuard {
 
   #obtain(side: "old" | "this", field: string, value: object): void {
     const other = this.#obtained[side === "old" ? "this" : "old"].get(value);
-    if (other !== undefined && !isConstant(value, this.#start.classes)) {
+    const isExempt = this.#wasConstant.getOrInsertComputed(value, () => isConstant(value, this.#start.classes));
+    if (other !== undefined && !isExempt) {
       this.#refuse(side === "old" ? bothSides(field, other) : bothSides(other, field));
     }
     if (!this.#obtained[side].has(value)) this.#obtained[side].set(value, field);
