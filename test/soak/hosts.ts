@@ -153,7 +153,7 @@ async function disturb(run: Run, ms: number): Promise<void> {
       },
       "member killed": () => etcd.restart(member),
       async "member paused"() {
-        etcd.pause(member);
+        await etcd.pause(member);
         await sleep(pauseMs);
         etcd.resume(member);
       },
@@ -169,7 +169,7 @@ async function disturb(run: Run, ms: number): Promise<void> {
 async function freezeEach(run: Run): Promise<void> {
   await allUp(run);
   for (let member = 0; member < MEMBERS; member++) {
-    run.etcd.pause(member);
+    await run.etcd.pause(member);
     try {
       await checkFresh(run, run.processes);
     } finally {

@@ -59,8 +59,8 @@ async function sharedDirectory(
         if (asleep !== undefined) await wake(asleep, round);
         asleep = undefined;
         if (areHosts && random() < 0.5) {
-          owner.signal("SIGSTOP");
           asleep = owner;
+          await owner.suspend();
         } else {
           owner.signal("SIGKILL");
           await owner.exited;

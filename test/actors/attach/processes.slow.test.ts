@@ -5,6 +5,7 @@ import { expect, inject, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
 import type { Report } from "../../fixtures/attached-app.ts";
+import { suspend } from "../../fixtures/suspend.ts";
 import { emptyDirectories } from "../fixtures/directories.ts";
 import { newDirectory, share } from "./shared.ts";
 
@@ -101,7 +102,7 @@ test("an attached process that is stopped by a signal holds up neither the other
   const apps = await startAll(directory, 3);
   const owner = await working(apps);
   const [stopped, other] = apps.filter((app) => app !== owner) as [App, App];
-  stopped.child.kill("SIGSTOP");
+  await suspend(stopped.child.pid as number);
   await working([owner, other]);
   owner.child.kill("SIGKILL");
   await owner.exited;

@@ -19,7 +19,7 @@ test.skipIf(noHosts)(
     const paused = start("web-1");
     await paused.busy;
     hideDoors(directory);
-    paused.signal("SIGSTOP");
+    await paused.suspend();
     const next = start("web-2");
     await next.busy;
     expect(paused.process.exitCode).toBe(null);
@@ -38,7 +38,7 @@ test.skipIf(noHosts)(
     const app = startApp({ directory, name: "before", clients: 16, dist: false }, host("web-1"));
     await app.busy;
     hideDoors(directory);
-    app.signal("SIGSTOP");
+    await app.suspend();
     const supervisor = await Supervisor.start({ directory });
     try {
       await audit(supervisor, app.histories());

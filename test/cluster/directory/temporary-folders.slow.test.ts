@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, inject, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
+import { suspend } from "../../fixtures/suspend.ts";
 
 const TMPDIR = tmpdir();
 
@@ -33,7 +34,7 @@ async function app(directory?: string): Promise<{ path: string; suspend: () => v
   };
   onTestFinished(kill);
   const [line] = (await once(child.stdout, "data")) as [Buffer];
-  return { path: line.toString().trim(), suspend: () => child.kill("SIGSTOP"), kill };
+  return { path: line.toString().trim(), suspend: () => suspend(child.pid as number), kill };
 }
 
 /** Two ways to run clusters until `isRemoved`. Neither expects a single `stop()` to wait for a slow disk. */
@@ -61,7 +62,7 @@ test.each(Object.entries(RUNS))(
     const given = join(folder, "flotilla-mydata");
     const [dead, alive, named] = await Promise.all([app(), app(), app(join(folder, "flotilla-backup"))]);
     // The other apps look for abandoned folders too, so they must not run once there is one.
-    alive.suspend();
+    await alive.suspend();
     await named.kill();
     await dead.kill();
     mkdirSync(given);

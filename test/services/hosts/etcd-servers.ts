@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { type EtcdMember, etcdMembers } from "../../../src/tools/bench/harness/etcd-members.ts";
 import type { Program } from "../../../src/tools/bench/harness/process.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
+import { suspend } from "../../fixtures/suspend.ts";
 
 /** Whether etcd is installed here. */
 export const hasEtcd = isInstalled("etcd");
@@ -67,8 +68,9 @@ export class EtcdServers {
     await this.ctl("auth", "enable");
   }
 
-  pause(member: number): void {
-    this.#signal(member, "SIGSTOP");
+  /** Resolves when the member can no longer answer. */
+  pause(member: number): Promise<void> {
+    return suspend((this.#processes[member] as Program).pid);
   }
 
   resume(member: number): void {

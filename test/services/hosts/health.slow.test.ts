@@ -16,7 +16,7 @@ describe.skipIf(!hasEtcd)("the health of a host", () => {
   it("fails while etcd is silent, and after a stop", async () => {
     const { servers, host } = await setUp();
     expect(await host.health({ timeoutMs: 60_000 })).toMatchObject({ status: "ok", problems: [] });
-    servers.pause(0);
+    await servers.pause(0);
     const silent = await host.health({ timeoutMs: 200 });
     servers.resume(0);
     expect(silent.problems).toMatchObject([{ code: "calls-fail", advice: expect.stringContaining("etcd") }]);

@@ -28,7 +28,7 @@ describe.skipIf(!hasEtcd)("hosts on an etcd of three members", () => {
     };
     const clients = hosts.flatMap((host, at) => ["a", "b"].map((name) => client(host, `${name}${at}`)));
     for (let member = 0; member < 3; member++) {
-      etcd.pause(member);
+      await etcd.pause(member);
       await new Promise((resolve) => setTimeout(resolve, 1_500));
       etcd.resume(member);
       await etcd.restart((member + 1) % 3);

@@ -13,7 +13,7 @@ it.skipIf(!hasEtcd)("a host refuses members of two clusters before it writes, an
   });
   for (const servers of [one, other]) expect(await servers.ctl("get", "--prefix", "app/")).toBe("");
 
-  other.pause(0);
+  await other.pause(0);
   await using host = await Host.start({ etcd });
   expect(await one.ctl("get", "--prefix", "app/")).toContain(host.cluster);
 });

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { performance } from "node:perf_hooks";
 import { HERE, pidWithin, type Surroundings } from "../../fixtures/surroundings.ts";
+import { suspend } from "../../fixtures/suspend.ts";
 import type { History } from "../load.ts";
 import { underLoad } from "./program.ts";
 import { Told } from "./told.ts";
@@ -19,6 +20,8 @@ export interface App {
   readonly process: ChildProcess;
   /** Sends a signal to the app itself, not to the program that it may run in. */
   signal(signal: NodeJS.Signals): void;
+  /** Stops the app until SIGCONT. Resolves when none of its threads runs. */
+  suspend(): Promise<void>;
   /** Resolves when its first command is acknowledged. */
   readonly busy: Promise<void>;
   readonly exited: Promise<Exit>;
@@ -37,7 +40,8 @@ export function startApp(
 ): App {
   const [file = "", ...args] = [...surroundings, process.execPath, ...underLoad(), JSON.stringify(options)];
   const child = spawn(file, args, { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, ...environment } });
-  const signal = (name: NodeJS.Signals) => void process.kill(pidWithin(surroundings, child.pid ?? 0), name);
+  const pid = () => pidWithin(surroundings, child.pid ?? 0);
+  const signal = (name: NodeJS.Signals) => void process.kill(pid(), name);
   const hung = setTimeout(() => signal("SIGKILL"), MAX_APP_MS);
   const told = new Told();
   let exitingAt = Number.NaN;
@@ -68,6 +72,7 @@ export function startApp(
   return {
     process: child,
     signal,
+    suspend: () => suspend(pid()),
     busy: Promise.race([
       busy,
       exited.then(({ stderr }) => Promise.reject(new Error(`the app ended early: ${stderr}`))),

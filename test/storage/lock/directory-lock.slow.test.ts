@@ -10,6 +10,7 @@ import { type DirectoryLock, lockDirectory } from "../../../src/storage/lock/dir
 import { holderHere } from "../../../src/storage/lock/holder.ts";
 import { Contender, startThread } from "../../actors/fixtures/start-contender.ts";
 import { CONTAINER, HERE, whyNoSurroundings } from "../../fixtures/surroundings.ts";
+import { suspend } from "../../fixtures/suspend.ts";
 
 const hasProc = existsSync("/proc/self/stat");
 const IN_USE = "ERR_DIRECTORY_IN_USE";
@@ -277,8 +278,7 @@ describe.skipIf(noContainer)(`containers that share a directory${noContainer ? `
   test("do not take it from a process that is stopped by a signal", async () => {
     const [owner, other] = await Promise.all([Contender.start(directory), Contender.start(directory, CONTAINER)]);
     expect(await owner.tell("try")).toBe("won");
-    owner.signal("SIGSTOP");
-    await untilStatHas(owner.pid, ") T ");
+    await suspend(owner.pid);
     expect(await other.tell("try")).toContain(IN_USE);
     await expect(lockDirectory(directory)).rejects.toThrow(`process ${owner.pid}, which was stopped by a signal`);
     await owner.kill();

@@ -7,6 +7,7 @@ import { mountExfat } from "../../actors/fixtures/exfat.ts";
 import { Contender } from "../../actors/fixtures/start-contender.ts";
 import { hideDoors } from "../../fixtures/hide-doors.ts";
 import { HERE, host, type Surroundings, whyNoSurroundings } from "../../fixtures/surroundings.ts";
+import { suspend } from "../../fixtures/suspend.ts";
 
 // Most of these tests wait several seconds for an owner to count as silent, so they run concurrently.
 
@@ -50,7 +51,7 @@ describe.skipIf(noHosts).concurrent(`hosts that share a directory${noHosts ? ` (
 
   test("take it from a paused owner, which notices the loss when it continues", async (context) => {
     const { directory, owner, other } = await start(context, HERE, host("web-2"));
-    owner.signal("SIGSTOP");
+    await suspend(owner.pid);
     expect(await other.tell("try")).toBe("won");
     owner.signal("SIGCONT");
     expect(await owner.tell("keep")).toBe("lost");
@@ -64,7 +65,7 @@ describe.skipIf(noHosts).concurrent(`hosts that share a directory${noHosts ? ` (
     "have only one owner, even if a paused one continues after %i ms, while another is about to take over",
     async (ms, context) => {
       const { owner, other } = await start(context, HERE, host("web-2"));
-      owner.signal("SIGSTOP");
+      await suspend(owner.pid);
       const answer = other.tell("try");
       await new Promise((resolve) => setTimeout(resolve, ms));
       owner.signal("SIGCONT");
