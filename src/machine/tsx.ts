@@ -33,7 +33,7 @@ let loader: { readonly hooks: readonly (() => unknown)[]; users: number } | unde
  */
 export function registerTsx(): () => Promise<void> {
   loader ??= {
-    hooks: [registerModulesWithRealClock(), registerCommonJs(), ...EXTENSIONS.map(compileWithRealClock)],
+    hooks: [registerModulesWithRealClock(), registerOverAppHandlers(), ...EXTENSIONS.map(compileWithRealClock)],
     users: 0,
   };
   const current = loader;
@@ -54,6 +54,17 @@ function registerModulesWithRealClock(): () => unknown {
   } finally {
     node.registerHooks = registerHooks;
   }
+}
+
+/** tsx deletes its handlers for CommonJS when it is removed, even those that have replaced the app's. This restores them. */
+function registerOverAppHandlers(): () => void {
+  const handlers = Object.entries(Object.getOwnPropertyDescriptors(node._extensions));
+  const unregister = registerCommonJs();
+  return () => {
+    unregister();
+    const deleted = handlers.filter(([extension]) => !Object.hasOwn(node._extensions, extension));
+    Object.defineProperties(node._extensions, Object.fromEntries(deleted));
+  };
 }
 
 /** Gives the running code real clocks and random numbers until the returned function is called. */

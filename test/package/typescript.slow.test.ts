@@ -191,6 +191,23 @@ describe("TypeScript in an app that runs under tsx", () => {
     expect(await run(folder, UNDER_TSX)).toEqual({ loader: true, result: Date.UTC(2000, 0) });
   });
 
+  it("can still be required by the app after a simulation has loaded a machine", async () => {
+    const folder = await appWith({
+      ...CJS,
+      "machine.ts": machineOf("1"),
+      "value.ts": `export const value: string = "found";`,
+      "app.mjs": `import { createRequire } from "node:module";
+        import { simulateCluster } from "flotilla/testing";
+        const require = createRequire(import.meta.url);
+        const handlers = () => Object.getOwnPropertyNames(require.extensions).map((name) => require.extensions[name]);
+        const before = handlers();
+        await (await simulateCluster({ seed: 1, machine: new URL("./machine.ts", import.meta.url) })).stop();
+        const isKept = before.every((handler, at) => handler === handlers()[at]);
+        console.log(JSON.stringify({ value: require("./value").value, isKept }));`,
+    });
+    expect(await run(folder, UNDER_TSX)).toEqual({ value: "found", isKept: true });
+  });
+
   it("is watched by tsx watch", async () => {
     const folder = await appWith({
       "machine.ts": machineOf("value", `import { value } from "./value.js";`),
