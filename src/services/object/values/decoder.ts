@@ -115,7 +115,10 @@ export class Decoder {
       for (const [key, inner] of Object.entries(of as Fields)) defineField(target, key, this.decode(inner));
       if (kind === "instance") this.#classes.onDecoded?.(target);
     }
-    if (lock !== undefined) (Object[lock] as (value: object) => void)(target);
+    if (lock === undefined) return;
+    // V8 reports a typed array that is not extensible as sealed, but refuses to seal one that has elements.
+    if (kind === "bytes") Object.preventExtensions(target);
+    else (Object[lock] as (value: object) => void)(target);
   }
 
   /** Replaces the contents of an object, which keeps its identity. @returns false if it cannot be changed like that. */

@@ -97,3 +97,26 @@ test("a full cache keeps the instances that are in use, and few of the others", 
   expect(constructed).not.toContain("busy");
   expect(ids.length - new Set(constructed).size).toBeLessThan(40);
 });
+
+test.each([
+  ["a Uint8Array", () => new Uint8Array([1, 2])],
+  ["a Float64Array", () => new Float64Array([0.5])],
+  ["a Buffer", () => Buffer.from("salt")],
+  ["an empty Uint8Array", () => new Uint8Array()],
+])("an object loads again with %s that is not extensible", async (_, make) => {
+  class Holder {
+    bytes: ArrayBufferView = new Uint8Array();
+    fill(): void {
+      this.bytes = Object.preventExtensions(make());
+    }
+    show() {
+      return { bytes: this.bytes, isExtensible: Object.isExtensible(this.bytes) };
+    }
+  }
+  const cluster = new MemoryCluster();
+  const writer = await cluster.openMany({ Holder });
+  await writer.Holder.get("a").fill();
+  const reader = await cluster.openMany({ Holder });
+  expect(await reader.Holder.get("a").show()).toEqual({ bytes: make(), isExtensible: false });
+  await cluster.store.stop();
+});
