@@ -85,6 +85,7 @@ export class HostProcess {
   /** Lets the process stand still, once it is up: a start has a time limit. */
   async pause(ms: number): Promise<void> {
     await this.#up;
+    // The signal is enough, since no check depends on when the pause begins. The process may have ended.
     this.#child?.kill("SIGSTOP");
     await sleep(ms);
     this.#child?.kill("SIGCONT");

@@ -21,7 +21,9 @@ function ownTmpdir(): string {
 }
 
 /** Starts an app with a cluster in `directory`. @returns the cluster's folder, and functions that signal the app. */
-async function app(directory?: string): Promise<{ path: string; suspend: () => void; kill: () => Promise<void> }> {
+async function app(
+  directory?: string,
+): Promise<{ path: string; suspend: () => Promise<void>; kill: () => Promise<void> }> {
   const options = JSON.stringify({ peers: 1, directory });
   const program = `import(${JSON.stringify(new URL("src/index.js", inject("built")).href)})
     .then(({ Supervisor }) => Supervisor.start(${options}))
