@@ -14,8 +14,8 @@ import { readsOfOld } from "./reads-of-old.ts";
  * expect either that or a copy, so a migration is refused where the two would differ:
  *
  * 1. It obtains the object of a stored field from both sides. This throws at the second access, since a loop over one
- *    side that appends to the other would never end. An object that was stored frozen at every depth is exempt: nothing can change it,
- *    and whether two fields share it may depend on when the instance was last loaded.
+ *    side that appends to the other would never end. An object that is frozen at every depth at the first access is
+ *    exempt: nothing can change it any more, and whether two fields share it may depend on when the instance was last loaded.
  * 2. It changes an object of `old` that `this` holds too: in its unassigned field, or in an assigned one when `old` is
  *    read again.
  * 3. The object skips a version, and `old.x` is read after `this.x` has changed. An object that had stopped at the
