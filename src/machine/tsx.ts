@@ -13,6 +13,7 @@ import { pauseCommand } from "./command-clock.ts";
 
 type LoadHook = (...args: unknown[]) => unknown;
 type CommonJsModule = { _compile(...args: unknown[]): unknown };
+type Handler = (module: CommonJsModule, file: string) => unknown;
 
 /** The handlers for CommonJS that tsx replaces. That of `.js` also gets unknown extensions, such as `.cts`. */
 const EXTENSIONS = [".js", ".jsx", ".mjs", ".ts", ".tsx"] as const;
@@ -20,7 +21,7 @@ const EXTENSIONS = [".js", ".jsx", ".mjs", ".ts", ".tsx"] as const;
 /** The parts of `node:module` in which tsx installs itself. */
 const node = Module as unknown as {
   registerHooks: (hooks: { load: LoadHook }) => unknown;
-  readonly _extensions: Record<(typeof EXTENSIONS)[number], (module: CommonJsModule, file: string) => unknown>;
+  readonly _extensions: Record<(typeof EXTENSIONS)[number], Handler>;
 };
 
 /** The loader of this thread. Overlapping imports share it, since hooks can only be removed in reverse order. */
@@ -92,7 +93,7 @@ function withRealClock(load: LoadHook): LoadHook {
 /** tsx's handler also runs the module, by calling `_compile`. The real clock must end there. */
 function compileWithRealClock(extension: (typeof EXTENSIONS)[number]): () => void {
   const handler = node._extensions[extension];
-  node._extensions[extension] = (module, file) => {
+  const wrapper: Handler = (module, file) => {
     const resume = useRealClock();
     const run = module._compile;
     module._compile = (...args) => {
@@ -106,7 +107,9 @@ function compileWithRealClock(extension: (typeof EXTENSIONS)[number]): () => voi
       resume();
     }
   };
+  node._extensions[extension] = wrapper;
   return () => {
-    node._extensions[extension] = handler;
+    // A handler that the loaded module has installed belongs to the app.
+    if (node._extensions[extension] === wrapper) node._extensions[extension] = handler;
   };
 }

@@ -378,6 +378,19 @@ describe("TypeScript in an app that does not run under tsx", () => {
     expect(await run(folder)).toEqual(["found", "ERR_MODULE_NOT_FOUND", "MODULE_NOT_FOUND", false]);
   });
 
+  it("keeps a handler for require that the machine's module has installed", async () => {
+    const folder = await appWith({
+      ...VALUE,
+      "hook.cjs": `require.extensions[".ts"] = (module) => { module.exports = "hooked"; };`,
+      "machine.ts": machineOf("1", `import "./hook.cjs";`),
+      "app.mjs": `import { createRequire } from "node:module";
+        import { simulateCluster } from "flotilla/testing";
+        await (await simulateCluster({ seed: 1, machine: new URL("./machine.ts", import.meta.url) })).stop();
+        console.log(JSON.stringify(createRequire(import.meta.url)("./value")));`,
+    });
+    expect(await run(folder)).toBe("hooked");
+  });
+
   it("gets the app's preloads if it needs them", async () => {
     const folder = await appWith({
       "machine.ts": machineOf("value", "enum Unused {} const value: string = polyfill();"),
