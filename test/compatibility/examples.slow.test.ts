@@ -62,11 +62,7 @@ async function run(example: string): Promise<{ code: number | null; output: stri
   return { code, output };
 }
 
-test("the last release's examples compile, after the changelog's step for @types/node", async () => {
-  const step = "tracingChannel<ProposeDiagnostic>";
-  expect(await readFile(join(ROOT, "CHANGELOG.md"), "utf8")).toContain(step);
-  const traced = "examples/opentelemetry.ts";
-  await project.write(traced, readPacked(EXAMPLES, traced).replace(/tracingChannel<.*?>/, step));
+test("the last release's examples compile", async () => {
   await project.write("tsconfig.json", JSON.stringify({ extends: join(ROOT, "tsconfig.json"), include: ["examples"] }));
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
   const { stdout, status } = spawnSync(process.execPath, [tsc, "-p", project.folder], { encoding: "utf8" });
