@@ -27,14 +27,6 @@ export function overlap(one: Kinds, other: Kinds): boolean {
 }
 
 /**
- * Whether stores and archives of these kinds need the latest format, which has the secret of the version marks and new
- * commands of the maps. Objects and etcd's state have neither, so the release before that format may keep using them.
- */
-export function needsLatestFormat(kinds: Kinds | undefined): boolean {
-  return kinds?.some((kind) => kind !== "objects" && kind !== "etcd") ?? true;
-}
-
-/**
  * The error for a machine of `kinds` that meets the data of `writer`.
  * @param advice how to open the data of each kind.
  */

@@ -36,12 +36,12 @@ describe.each(versionsOf("raffle"))("a directory of version %s", (version) => {
     await app.archived({ timeoutMs: 60_000 });
   });
 
-  test("gives its archive a base of format 3, which stops the versions that would misread the new commands", async () => {
+  test("gives its archive a base of the latest format, which stops the versions that would misread the new commands", async () => {
     const { url, start } = unpack("stopped");
     const { format, bases } = await inspectArchive(url);
     expect(format).toBe(1);
     await using _app = await start();
-    await expect.poll(() => inspectArchive(url)).toMatchObject({ format: 3, bases: [...bases, {}], problems: [] });
+    await expect.poll(() => inspectArchive(url)).toMatchObject({ format: 4, bases: [...bases, {}], problems: [] });
   });
 
   test("that was copied while it ran is refused, before and after runs without the archive", async () => {

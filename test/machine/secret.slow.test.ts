@@ -126,12 +126,12 @@ test("in a simulated cluster commands are new, and the seed repeats their bytes"
   expect(other).not.toBe(one);
 });
 
-test("a store keeps its format until a start succeeds, and its new archive has the latest one", async () => {
+test("a store keeps its format until a release is admitted, and its new archive has the latest one", async () => {
   const { directory } = await restored(oldBackup("flotilla/version 1 1"));
   const stores = ["p1", "p2", "p3"].map((peer) => join(directory, peer));
   for (const path of stores) await withTables(path, (tables) => tables.commit([metaWrite("format", 4)]));
   const formats = () => Promise.all(stores.map((path) => withTables(path, (tables) => readMeta(tables, "format"))));
-  await raftError(start(directory, { version: 2, failsToMigrate: true }));
+  await raftError(start(directory, { version: 0 }));
   expect(await formats()).toEqual([4, 4, 4]);
   const archive = temporaryFolder();
   const supervisor = await start(directory, {}, { archive });

@@ -2,12 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
-import { raisingStore } from "../../src/actors/peer/raising-store.ts";
 import { hashOfCode, sourceOfModule } from "../../src/machine/code-hash.ts";
 import { commandBytes, runAsCommand, runAt, seedCommands, setCommandSecret } from "../../src/machine/command-clock.ts";
-import { EMPTY_SAVE } from "../../src/raft/effects.ts";
-import { EntryKind, packEntries, stampBatch } from "../../src/raft/entry.ts";
-import type { PeerStore } from "../../src/storage/store.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 
 describe("the bytes of a command", () => {
@@ -63,34 +59,5 @@ describe("the hash of the code", () => {
     const scalars = [undefined, null, 1, "1", 1n, new Date(1), new Date(2), /a/, /b/, Buffer.of(1), Buffer.of(2)];
     const all = [...scalars, [1], new Set([1]), [[1, 2]], new Map([[1, 2]]), { 1: 2 }, cyclic];
     expect(new Set(all.map((options) => hashOfCode("", options))).size).toBe(all.length);
-  });
-});
-
-describe("the format of a store whose peer is not up", () => {
-  const at = { firstIndex: 2, term: 1, time: 0 };
-  const noop = (data: string) => stampBatch(packEntries(EntryKind.noop, [Buffer.from(data)]), at);
-  const [oldMark, newMark] = [noop("flotilla/version 1 1"), noop("flotilla/version 2 1 code secret")];
-  const command = stampBatch(packEntries(EntryKind.command, [Buffer.of(1)]), at);
-
-  function watched() {
-    const calls: string[] = [];
-    const inner = { save: () => calls.push("save") } as unknown as PeerStore;
-    return { calls, store: raisingStore(inner, [], () => calls.push("raise")) };
-  }
-
-  test("is raised before the first new command, and not for a mark or an old command", () => {
-    const { calls, store } = watched();
-    for (const batches of [[command, newMark], [oldMark, command], [newMark], [command], [command]]) {
-      store.save({ ...EMPTY_SAVE, batches });
-    }
-    expect(calls).toEqual(["save", "save", "save", "raise", "save", "save"]);
-  });
-
-  test("is raised before a state that includes a new mark", () => {
-    const { calls, store } = watched();
-    for (const commandCode of [undefined, "code"]) {
-      store.save(EMPTY_SAVE, { applied: { index: 2, time: 0, version: 2, commandCode }, records: [] });
-    }
-    expect(calls).toEqual(["save", "raise", "save"]);
   });
 });

@@ -3,7 +3,7 @@ import { invariant } from "../../base/errors/errors.ts";
 import { parseBatches, sliceBatch } from "../../raft/entry.ts";
 import type { BackupPart, OpenBackup } from "../../storage/backup/read-backup.ts";
 import { type ArchiveFiles, DamagedFile, readAhead } from "./files.ts";
-import { type Manifest, manifestFormatOf, type PieceHeader, padded, pieceFile, pieceIn } from "./format.ts";
+import { LATEST_FORMAT, type Manifest, type PieceHeader, padded, pieceFile, pieceIn } from "./format.ts";
 
 /** The size of a piece before compression. Each is one request, and is held in memory. */
 const PIECE_BYTES = 2 << 20;
@@ -46,9 +46,8 @@ export class BaseUpload {
     await this.#flush();
     await Promise.all(this.#inFlight);
     const manifest = { ...facts, pieces: this.#pieces, bytes: this.#bytes };
-    const format = manifestFormatOf(facts.header);
-    await this.#files.create(pieceFile(this.id, 0), manifest, [], format);
-    return { ...manifest, format };
+    await this.#files.create(pieceFile(this.id, 0), manifest, [], LATEST_FORMAT);
+    return { ...manifest, format: LATEST_FORMAT };
   }
 
   /** Deletes the pieces of a base that nothing names. Retention deletes those that are left. It never rejects. */

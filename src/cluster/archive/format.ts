@@ -3,7 +3,6 @@ import { gunzip, gzip } from "node:zlib";
 import { equalBytes } from "../../base/bytes/bytes.ts";
 import { crc32 } from "../../base/bytes/crc32.ts";
 import { RaftError } from "../../base/errors/errors.ts";
-import { needsLatestFormat } from "../../machine/kind-rules.ts";
 import type { Batch } from "../../raft/entry.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 
@@ -19,7 +18,7 @@ import type { BackupHeader } from "../../storage/backup/backup-format.ts";
  *
  *      0 "flotarch"
  *      8 u32 checksum    CRC-32 of the file's name, and then of the rest of the file
- *     12 u32 format      1, but see `manifestFormatOf` and `LATEST_FORMAT`
+ *     12 u32 format      1, but see `LATEST_FORMAT`
  *     16     gzip of: u32 length of the header, the header as JSON, the payload
  */
 export const FORMAT = 1;
@@ -29,7 +28,6 @@ export const FORMAT = 1;
  * of such a build must read the last one to learn that it was replaced.
  */
 export const LATEST_FORMAT = 4;
-const PREVIOUS_FORMAT = 3;
 const MAGIC = Buffer.from("flotarch");
 const [CHECKSUM_AT, FORMAT_AT, CONTENT_AT] = [8, 12, 16];
 
@@ -63,11 +61,6 @@ export interface Manifest {
   readonly bytes: number;
   /** The `position` of the segment that it comes after. */
   readonly position: number;
-}
-
-/** The format with which the manifest of this backup is written. */
-export function manifestFormatOf({ machineKinds }: BackupHeader): number {
-  return needsLatestFormat(machineKinds) ? LATEST_FORMAT : PREVIOUS_FORMAT;
 }
 
 /** The header of a piece. A state keeps the sizes of its blocks, since each becomes a chunk of the restored snapshot. */

@@ -13,8 +13,6 @@ import type { Bounds } from "./sweeping.ts";
 
 /** The format of the stores that this build writes. Earlier formats are subsets of it, and a later one is refused. */
 export const FORMAT = 5;
-/** What an older store is raised to unless it `needsLatestFormat`. */
-export const PREVIOUS_FORMAT = 4;
 
 /** The result of opening a store. */
 export interface OpenedRecords {

@@ -1,5 +1,4 @@
 import { invariant, RaftError } from "../../base/errors/errors.ts";
-import { needsLatestFormat } from "../../machine/kind-rules.ts";
 import type { StateMachineKind } from "../../machine/kinds.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
@@ -28,7 +27,7 @@ import {
   sideOf,
   viewOf,
 } from "./machine-records.ts";
-import { FORMAT, type OpenedRecords, PREVIOUS_FORMAT } from "./opening.ts";
+import { FORMAT, type OpenedRecords } from "./opening.ts";
 import type { FrozenTable, KeyedRecord, KeyRange, Records, RecordWrite } from "./records.ts";
 import { chunkAt, describeLack, describeSnapshot, lacksState, planChunk, planSnapshot } from "./snapshot-records.ts";
 import { type Bounds, planSweep, SWEPT_TABLES, type SweptTable, tablesWithUnused } from "./sweeping.ts";
@@ -147,12 +146,11 @@ export class RecordStore implements PeerStore {
     this.#write(() => this.commit([metaWrite("machineKinds", kinds)]));
   }
 
-  /** @internal Makes the builds that would misread data of these kinds refuse this store. @throws as `save` does. */
-  raiseFormat(kinds: readonly StateMachineKind[]): void {
-    const format = needsLatestFormat(kinds) ? FORMAT : PREVIOUS_FORMAT;
-    if (this.#format >= format) return;
-    this.#write(() => this.commit([metaWrite("format", format)]));
-    this.#format = format;
+  /** @internal Makes the builds that would misread this one's data refuse the store. @throws as `save` does. */
+  raiseFormat(): void {
+    if (this.#format >= FORMAT) return;
+    this.#write(() => this.commit([metaWrite("format", FORMAT)]));
+    this.#format = FORMAT;
   }
 
   close(): Promise<void> {

@@ -10,7 +10,6 @@ import {
   type LogHeader,
   type LogSegment,
   type Manifest,
-  manifestFormatOf,
   type Segment,
   segmentFile,
 } from "../format.ts";
@@ -174,7 +173,7 @@ export class Sequence {
   get #needsRaisedFormat(): boolean {
     const manifest = this.base?.manifest;
     if (manifest === undefined || this.#hasRaisedFormat) return false;
-    return manifest.format < LATEST_FORMAT && manifestFormatOf(manifest.header) === LATEST_FORMAT;
+    return manifest.format < LATEST_FORMAT;
   }
 
   /** Appends an empty segment at which the restore of such a build stops. It vouches for no further time. */

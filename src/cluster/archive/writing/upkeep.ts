@@ -6,7 +6,7 @@ import type { OpenBackup } from "../../../storage/backup/read-backup.ts";
 import type { ArchivedLog } from "../archived-log.ts";
 import { type BaseUpload, uploadBackup } from "../base.ts";
 import type { ArchiveFiles } from "../files.ts";
-import { manifestFormatOf } from "../format.ts";
+import { LATEST_FORMAT } from "../format.ts";
 import { FailureLog, type Report } from "./failure-log.ts";
 import { enforceRetention } from "./retention.ts";
 import type { Sequence } from "./sequence.ts";
@@ -203,7 +203,7 @@ export class Upkeep {
   get #isBaseDue(): boolean {
     const { base, head } = this.#shipping.sequence;
     if (base === undefined || head === undefined || this.needsBase) return this.needsBase;
-    if (base.manifest.format < manifestFormatOf(base.manifest.header)) return true;
+    if (base.manifest.format < LATEST_FORMAT) return true;
     const { minLogBytes = MIN_LOG_BYTES, clock } = this.#options;
     const isLong = head.position - base.manifest.position >= Math.max(minLogBytes, base.manifest.bytes);
     const isOld = Math.abs(clock.wall() - base.name.time) >= Math.min(DAY_MS, this.#shipping.retainMs ?? DAY_MS);
