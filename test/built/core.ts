@@ -8,8 +8,7 @@ const UNITS = {
   raft: `alone commit deferral election-backoff election entry forwarded-reads imported-log imports install-snapshot
     learners membership quiescence quorum reads replication restart send-snapshot snapshot
     transfer`,
-  "actors/peer": `chunk-requests driver entry-clock failed-reads kind-check own-snapshots pending replay-check
-    result-digest state-hasher
+  "actors/peer": `chunk-requests driver entry-clock failed-reads own-snapshots pending state-hasher
     trace-sampler unused-buffers write-back-schedule write-back-steps`,
   "actors/transport": `faults inbox labrpc links network wakeup wire`,
   "actors/shared": "status-table",
@@ -18,6 +17,7 @@ const UNITS = {
     peer-lifecycle scrubber shortage stop-snapshot verdict`,
   "cluster/client": `alarm channel leaders numbered proposer watch`,
   machine: `apply contract msgpack overlay rows sessions snapshot-content`,
+  "cluster/deploy": "kind-check replay-check result-digest",
   "cluster/replica": `durable-state incoming-state snapshotter unusable-snapshots`,
   storage: "changed-in-use contradictions memory opened-twice packed-table replacement",
   "storage/backup": "checked-backups malformed-backups",

@@ -68,7 +68,7 @@ export function restoreForStart(
       invariant(replay !== undefined, () => "objects are tried before they are restored");
       await tryObjects?.(replay.fork());
     } else if (kind === "own") {
-      const { probeMachine } = await lazyImport(() => import("../../cluster/replica/probe-machine.ts"));
+      const { probeMachine } = await lazyImport(() => import("../../cluster/deploy/probe/probe-machine.ts"));
       const stored = { name: archive.url, state: state?.index ? state : undefined, runs: scanner.runs };
       await probeMachine({ machine, stores: [stored], checksCode: options.checkReplay !== false }, stuckMs);
     }

@@ -1,9 +1,9 @@
+import { scanVersions } from "../../cluster/deploy/stored-versions.ts";
 import type { Answerer } from "../../storage/inspection/answering.ts";
 import { readMeta } from "../../storage/tables/layout.ts";
 import { readBatches } from "../../storage/tables/log-records.ts";
 import { openLog } from "../../storage/tables/opening.ts";
 import type { ReadableRecords } from "../../storage/tables/records.ts";
-import { scanVersions } from "../peer/stored-versions.ts";
 
 // Runs in the process that reads a store; see storage/inspection/answering.ts.
 

@@ -1,8 +1,8 @@
 import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { returnAdvice } from "../../cluster/deploy/version-check.ts";
 import { salvageAdvice } from "../../cluster/directory/advice.ts";
 import { describeAbsences } from "../../cluster/directory/copies.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
-import { returnAdvice } from "../../cluster/replica/version-check.ts";
 import type { RestartSettings } from "../../cluster/threads/restarter.ts";
 import { compareLogs } from "../../raft/log-end.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,7 +1,7 @@
 import { RaftError } from "../../base/errors/errors.ts";
+import { stopWarning } from "../../cluster/deploy/stop-warning.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import type { Settings } from "../../cluster/options/settings.ts";
-import { stopWarning } from "../../cluster/replica/stop-warning.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
 import { type SnapshottedCluster, snapshotCluster } from "./cluster-snapshot.ts";

@@ -14,7 +14,7 @@ import { asText, type Code } from "./layout.ts";
 import { type PrefixReader, readPages, type StartPoint, stampLog } from "./log/stored-log.ts";
 
 /*
- * A prefix belongs to one kind of state machine, by the rules for a directory: see actors/peer/kind-check.ts. The guard
+ * A prefix belongs to one kind of state machine, by the rules for a directory: see cluster/deploy/kind-check.ts. The guard
  * has the record. A prefix that has hosts counts as having data.
  */
 

@@ -1,8 +1,8 @@
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import type { RaftError } from "../../../base/errors/errors.ts";
+import { type Admission, checkVersions } from "../../../cluster/deploy/version-check.ts";
+import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
 import { withAdvice } from "../../../cluster/directory/advice.ts";
-import { type Admission, checkVersions } from "../../../cluster/replica/version-check.ts";
-import type { LogAhead } from "../../../cluster/replica/version-tracker.ts";
 import { drawSecret } from "../../../machine/secret.ts";
 import {
   type Declaration,

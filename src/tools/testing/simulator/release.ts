@@ -1,11 +1,10 @@
-import { admitKinds } from "../../../actors/peer/kind-check.ts";
-import { scanVersions } from "../../../actors/peer/stored-versions.ts";
 import { Intake } from "../../../actors/shared/intake.ts";
-import type { VersionReport } from "../../../actors/shared/protocol.ts";
 import { takesStopSnapshot } from "../../../actors/supervision/stop-snapshot.ts";
-import { VersionAdmission } from "../../../actors/supervision/version-admission.ts";
 import { invariant, RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { processWarning } from "../../../base/errors/process-warning.ts";
+import { admitKinds } from "../../../cluster/deploy/kind-check.ts";
+import { scanVersions, type VersionReport } from "../../../cluster/deploy/stored-versions.ts";
+import { VersionAdmission } from "../../../cluster/deploy/version-admission.ts";
 import { codeOf } from "../../../machine/code-hash.ts";
 import type { Kinds } from "../../../machine/kind-rules.ts";
 import { versionNumber } from "../../../machine/version-number.ts";

@@ -1,6 +1,6 @@
 import { RaftError } from "../../../../base/errors/errors.ts";
-import { checkCode } from "../../../../cluster/replica/code-check.ts";
-import { checkVersions, type StoredVersions } from "../../../../cluster/replica/version-check.ts";
+import { checkCode } from "../../../../cluster/deploy/code-check.ts";
+import { checkVersions, type StoredVersions } from "../../../../cluster/deploy/version-check.ts";
 import type { Declaration } from "../../../../machine/versions.ts";
 import { Violation } from "../checks/violation.ts";
 

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Supervisor, type SupervisorOptions } from "../../../src/index.ts";
 import { spawnCluster } from "../../../src/tools/testing/cluster.ts";
-import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 
 const CAUSE = /gives other results than the earlier run.*start once with checkReplay: false/;
 
 /** A cluster that has counted to 3, and has those commands to replay. `double` changes the rules, but not the hash. */
 async function counted(peers: number) {
   const [directory, switches] = [temporaryFolder(), temporaryFolder()];
-  const machine = { module: new URL("../fixtures/switched.ts", import.meta.url), options: switches };
+  const machine = { module: new URL("../../actors/fixtures/switched.ts", import.meta.url), options: switches };
   const options = { directory, machine, peers };
   const first = await startCluster({ ...options, snapshotEvery: 0 });
   await allUp(first);
@@ -93,7 +93,7 @@ test("results count alike whether or not a client waits for them", async () => {
 
 test.each([true, false])("a test cluster follows compareResults: %s", async (compareResults) => {
   const directory = temporaryFolder();
-  const machine = { module: new URL("../fixtures/switched.ts", import.meta.url), options: directory };
+  const machine = { module: new URL("../../actors/fixtures/switched.ts", import.meta.url), options: directory };
   const cluster = await spawnCluster({ directories: [directory], machine, compareResults });
   await cluster.propose(1, PATIENT);
   await cluster.stop();

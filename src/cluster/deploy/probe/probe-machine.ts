@@ -1,11 +1,11 @@
-import { fromErrorData } from "../../base/errors/error-data.ts";
-import { RaftError } from "../../base/errors/errors.ts";
-import { appFlags } from "../../base/system/app-flags.ts";
-import type { Declaration } from "../../machine/versions.ts";
-import { createMachineCalls, MachineCalls } from "../threads/machine-calls.ts";
-import { Preloads } from "../threads/preloads.ts";
-import { SupervisedThread } from "../threads/supervised-thread.ts";
-import type { TaskData } from "../threads/task.ts";
+import { fromErrorData } from "../../../base/errors/error-data.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { appFlags } from "../../../base/system/app-flags.ts";
+import type { Declaration } from "../../../machine/versions.ts";
+import { createMachineCalls, MachineCalls } from "../../threads/machine-calls.ts";
+import { Preloads } from "../../threads/preloads.ts";
+import { SupervisedThread } from "../../threads/supervised-thread.ts";
+import type { TaskData } from "../../threads/task.ts";
 import type { Probe, ProbeResult } from "./probe-task.ts";
 
 type Question = Pick<Probe, "machine" | "stores" | "checksCode">;
@@ -32,7 +32,7 @@ async function probeOnce(question: Question, stuckMs: number, preloads: Preloads
   const thread = new SupervisedThread<ProbeResult, never>({
     module: "cluster/threads/task-thread",
     name: "the check of the state machine",
-    data: { module: "cluster/replica/probe-task", data: probe } satisfies TaskData,
+    data: { module: "cluster/deploy/probe/probe-task", data: probe } satisfies TaskData,
     preloads,
     calls: new MachineCalls(calls, 0),
     stuckMs,

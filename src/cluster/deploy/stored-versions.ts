@@ -1,9 +1,21 @@
 import { withoutSecret } from "../../machine/secret.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
-import { declarationOf, markInForce, VersionScanner } from "../../machine/versions.ts";
+import {
+  type Declaration,
+  declarationOf,
+  markInForce,
+  type VersionRun,
+  VersionScanner,
+} from "../../machine/versions.ts";
 import { readLog } from "../../raft/entry.ts";
-import type { Store } from "../../storage/store.ts";
-import type { VersionReport } from "../shared/protocol.ts";
+import type { AppliedState, Store } from "../../storage/store.ts";
+
+/** What a peer has found out about the versions of a user's state machine: its own, its stored state's and its log's. */
+export interface VersionReport {
+  readonly machine: Declaration;
+  readonly state: Omit<AppliedState, "time"> | undefined;
+  readonly runs: readonly VersionRun[];
+}
 
 /** About how many bytes of the log are read at a time. */
 const LOG_BYTES = 1 << 20;

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { unlessThrown } from "../../base/errors/thrown.ts";
-import { removeFile } from "../../base/system/busy-files.ts";
-import { writeBesideStore } from "./beside-store.ts";
-import { checkedText, isIntact } from "./checked-json.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
+import { removeFile } from "../../../base/system/busy-files.ts";
+import { writeBesideStore } from "../../directory/beside-store.ts";
+import { checkedText, isIntact } from "../../directory/checked-json.ts";
 
 const EVIDENCE_FILE = "evidence";
 /** Raise it whenever a field or the computation of a digest changes. Evidence of another format is ignored. */

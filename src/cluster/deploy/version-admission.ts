@@ -1,9 +1,9 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import { checkCode, findOtherCode, leftOutError } from "../../cluster/replica/code-check.ts";
-import { checkVersions, replaysVersion, type StoredVersions } from "../../cluster/replica/version-check.ts";
 import type { Declaration } from "../../machine/versions.ts";
 import type { PeerId } from "../../raft/message.ts";
-import type { VersionReport } from "../shared/protocol.ts";
+import { checkCode, findOtherCode, leftOutError } from "./code-check.ts";
+import type { VersionReport } from "./stored-versions.ts";
+import { checkVersions, replaysVersion, type StoredVersions } from "./version-check.ts";
 
 /**
  * Checks a user's state machine against all stores of a starting cluster at once, before any peer may send. One store

@@ -1,7 +1,7 @@
 import { RaftError } from "../../base/errors/errors.ts";
 import type { Declaration } from "../../machine/versions.ts";
 import { majority } from "../../raft/quorum.ts";
-import { IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./deploy-advice.ts";
+import { IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./advice.ts";
 import { type Replayed, replayedFrom, type StoredVersions } from "./version-check.ts";
 
 /*

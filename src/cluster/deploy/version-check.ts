@@ -5,7 +5,7 @@ import { versionNumber } from "../../machine/version-number.ts";
 import type { Declaration, VersionRun } from "../../machine/versions.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { AppliedState } from "../../storage/store.ts";
-import { FOR_NEWER_STATE, IN_DEVELOPMENT } from "./deploy-advice.ts";
+import { FOR_NEWER_STATE, IN_DEVELOPMENT } from "./advice.ts";
 
 // Decides, before a start changes anything, whether the state machine may apply what is stored.
 

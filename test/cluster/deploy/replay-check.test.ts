@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { ReplayCheck } from "../../../src/actors/peer/replay-check.ts";
-import type { Evidence } from "../../../src/cluster/directory/evidence-file.ts";
+import type { Evidence } from "../../../src/cluster/deploy/replay/evidence-file.ts";
+import { ReplayCheck } from "../../../src/cluster/deploy/replay/replay-check.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
 import { pack } from "../../../src/machine/codec.ts";
 import { drawSecret } from "../../../src/machine/secret.ts";

@@ -1,10 +1,10 @@
-import { unlessThrown } from "../../base/errors/thrown.ts";
-import type { Evidence } from "../../cluster/directory/evidence-file.ts";
-import type { Replica, ReplicaObserver } from "../../cluster/replica/replica.ts";
-import type { Applied } from "../../machine/apply.ts";
-import { mix } from "../../machine/result-hash.ts";
-import type { ApplyContext } from "../../machine/state-machine.ts";
-import type { Log } from "../../raft/log.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
+import type { Applied } from "../../../machine/apply.ts";
+import { mix } from "../../../machine/result-hash.ts";
+import type { ApplyContext } from "../../../machine/state-machine.ts";
+import type { Log } from "../../../raft/log.ts";
+import type { Replica, ReplicaObserver } from "../../replica/replica.ts";
+import type { Evidence } from "./evidence-file.ts";
 import { currentEnvironment, replayDifference } from "./replay-difference.ts";
 import { digestOutcome } from "./result-digest.ts";
 

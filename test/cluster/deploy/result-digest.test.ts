@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { digestOutcome } from "../../../src/actors/peer/result-digest.ts";
+import { digestOutcome } from "../../../src/cluster/deploy/replay/result-digest.ts";
 
 const digest = (result: unknown) => digestOutcome({ result, threw: undefined });
 const thrown = (name: string, message: string) => digestOutcome({ result: undefined, threw: { name, message } });

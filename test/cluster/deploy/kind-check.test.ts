@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { admitKinds } from "../../../src/actors/peer/kind-check.ts";
+import { admitKinds } from "../../../src/cluster/deploy/kind-check.ts";
 import type { StateMachineKind } from "../../../src/machine/kinds.ts";
 import { OBJECT_VERSIONS } from "../../../src/machine/offers.ts";
 import { MemoryDisk, MemoryStore } from "../../../src/storage/memory.ts";
-import { CLIENT, onePeer, propose } from "../fixtures/one-peer.ts";
+import { CLIENT, onePeer, propose } from "../../actors/fixtures/one-peer.ts";
 
 const ALL: readonly StateMachineKind[] = ["map", "durable-map", "objects", "etcd", "own"];
 const PUT = { op: "put", key: "a", value: 1 };

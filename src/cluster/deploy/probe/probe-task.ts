@@ -1,10 +1,10 @@
-import { type ErrorData, errorData } from "../../base/errors/error-data.ts";
-import { type MachineSpec, mayLoadOnRetry } from "../../machine/load.ts";
-import { type Declaration, declarationOf } from "../../machine/versions.ts";
-import { MachineCalls } from "../threads/machine-calls.ts";
-import { checkCode } from "./code-check.ts";
-import { loadMachine } from "./load-machine.ts";
-import { checkVersions, type StoredVersions } from "./version-check.ts";
+import { type ErrorData, errorData } from "../../../base/errors/error-data.ts";
+import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";
+import { type Declaration, declarationOf } from "../../../machine/versions.ts";
+import { loadMachine } from "../../replica/load-machine.ts";
+import { MachineCalls } from "../../threads/machine-calls.ts";
+import { checkCode } from "../code-check.ts";
+import { checkVersions, type StoredVersions } from "../version-check.ts";
 
 // Runs in the thread of `probeMachine`; see probe-machine.ts.
 

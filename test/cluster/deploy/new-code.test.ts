@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { PATIENT, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+import { PATIENT, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 
 test("a peer that is added after the code has changed does not replay what the snapshot covers", async () => {
-  const module = new URL("../fixtures/weighing.ts", import.meta.url);
+  const module = new URL("../../actors/fixtures/weighing.ts", import.meta.url);
   const options = { directory: temporaryFolder(), peers: 1 };
   const before = await startCluster({ ...options, machine: { module, options: { weight: 1 } } });
   await before.propose(7);

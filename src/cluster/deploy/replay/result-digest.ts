@@ -1,6 +1,6 @@
-import { crc32 } from "../../base/bytes/crc32.ts";
-import type { Applied } from "../../machine/apply.ts";
-import { hashResult, hashText, mix, type Reading } from "../../machine/result-hash.ts";
+import { crc32 } from "../../../base/bytes/crc32.ts";
+import type { Applied } from "../../../machine/apply.ts";
+import { hashResult, hashText, mix, type Reading } from "../../../machine/result-hash.ts";
 
 /**
  * A result with more values counts only by its type, and an array also by its length. Every peer digests every result,

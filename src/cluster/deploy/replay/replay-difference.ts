@@ -1,7 +1,7 @@
-import { RaftError } from "../../base/errors/errors.ts";
-import { unlessThrown } from "../../base/errors/thrown.ts";
-import type { Environment, Evidence } from "../../cluster/directory/evidence-file.ts";
-import { OTHER_CODE_ADVICE } from "../../cluster/replica/deploy-advice.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
+import { OTHER_CODE_ADVICE } from "../advice.ts";
+import type { Environment, Evidence } from "./evidence-file.ts";
 
 const UNKNOWN = "unknown";
 
