@@ -1,9 +1,10 @@
 import { RaftError } from "../../base/errors/errors.ts";
 import type { Declaration } from "../../machine/versions.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { checkCode, findOtherCode, leftOutError } from "./code-check.ts";
+import { admit } from "./admit.ts";
+import { findOtherCode, leftOutError } from "./code-check.ts";
 import type { VersionReport } from "./stored-versions.ts";
-import { checkVersions, replaysVersion, type StoredVersions } from "./version-check.ts";
+import { replaysVersion, type StoredVersions } from "./version-check.ts";
 
 /**
  * Checks a user's state machine against all stores of a starting cluster at once, before any peer may send. One store
@@ -68,7 +69,7 @@ export class VersionAdmission {
    * @param voters the number of voters according to that store.
    * @param checksCode whether commands of other code are refused.
    * @returns the version of unrecorded commands; undefined for a built-in state machine.
-   * @throws RaftError as `checkVersions` and `checkCode` do; `ERR_MACHINE_MODULE` if the thread has loaded other code than
+   * @throws RaftError as `admit` does; `ERR_MACHINE_MODULE` if the thread has loaded other code than
    * the rest; `ERR_DIVERGED` if the peer is left out.
    */
   admit(name: PeerId, voters: number, checksCode: boolean): number | undefined {
@@ -81,8 +82,7 @@ export class VersionAdmission {
 
   #admitCluster(machine: Declaration, voters: number, checksCode: boolean): number {
     const stores = [...this.#stores.values()];
-    const { previous, warning } = checkVersions(machine, stores);
-    if (checksCode) checkCode(machine, stores, voters);
+    const { previous, warning } = admit({ machine, checksCode }, stores, voters);
     if (warning !== undefined) this.#warn(warning);
     return previous;
   }

@@ -24,12 +24,6 @@ export interface StoredVersions {
 /** The version of a state's format, and that of the commands after it. */
 export type StateVersions = Pick<AppliedState, "version" | "commandVersion">;
 
-export interface Admission {
-  /** The version of unrecorded commands: the `previous` of this start's marks. */
-  readonly previous: number;
-  readonly warning: RaftError | undefined;
-}
-
 /** Commands of one version that a replica would apply. */
 export interface Replayed {
   readonly version: number;
@@ -43,10 +37,14 @@ export interface Replayed {
 }
 
 /**
- * Checks the stores of one cluster.
+ * Checks the versions in the stores of one cluster.
+ * @returns see `Admission`.
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
-export function checkVersions(machine: Declaration, stores: readonly StoredVersions[]): Admission {
+export function checkVersions(
+  machine: Declaration,
+  stores: readonly StoredVersions[],
+): { readonly previous: number; readonly warning: RaftError | undefined } {
   const { version, inheritsVersion, appliesSince } = machine;
   const oldest = inheritsVersion ? version : appliesSince;
   const recorded = stores.flatMap((store) => lastRecorded(store) ?? []);
@@ -68,7 +66,7 @@ export function checkVersions(machine: Declaration, stores: readonly StoredVersi
   return { previous, warning: isGuess ? guessed(previous) : undefined };
 }
 
-/** Whether a replica would replay commands of this version. @param previous see {@link Admission}. */
+/** Whether a replica would replay commands of this version. @param previous see `Admission`. */
 export function replaysVersion(version: number, stores: readonly StoredVersions[], previous: number): boolean {
   return stores.some((store) => replayedFrom(store, stores, previous).some((commands) => commands.version === version));
 }

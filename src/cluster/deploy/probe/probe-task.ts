@@ -3,8 +3,8 @@ import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";
 import { type Declaration, declarationOf } from "../../../machine/versions.ts";
 import { loadMachine } from "../../replica/load-machine.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
-import { checkCode } from "../code-check.ts";
-import { checkVersions, type StoredVersions } from "../version-check.ts";
+import { admit } from "../admit.ts";
+import type { StoredVersions } from "../version-check.ts";
 
 // Runs in the thread of `probeMachine`; see probe-machine.ts.
 
@@ -24,13 +24,18 @@ export type ProbeResult =
   | { readonly kind: "loaded"; readonly declaration: Declaration }
   | { readonly kind: "refused"; readonly error: ErrorData; readonly mayLoadOnRetry: boolean };
 
-export default async function probe({ machine, stores, checksCode, leftOut, calls }: Probe): Promise<ProbeResult> {
+export default async function probe({
+  machine,
+  stores,
+  checksCode = false,
+  leftOut,
+  calls,
+}: Probe): Promise<ProbeResult> {
   const published = new MachineCalls(calls, 0);
   published.enter("load", 0);
   try {
     const declaration = declarationOf((await loadMachine(machine, leftOut, "", [], published)).machine);
-    checkVersions(declaration, stores);
-    if (checksCode) checkCode(declaration, stores, stores.length);
+    admit({ machine: declaration, checksCode }, stores);
     return { kind: "loaded", declaration };
   } catch (error) {
     const data = errorData(error, "ERR_MACHINE_MODULE");

@@ -1,6 +1,6 @@
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import type { RaftError } from "../../../base/errors/errors.ts";
-import { type Admission, checkVersions } from "../../../cluster/deploy/version-check.ts";
+import { type Admission, admit } from "../../../cluster/deploy/admit.ts";
 import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
 import { withAdvice } from "../../../cluster/directory/advice.ts";
 import { drawSecret } from "../../../machine/secret.ts";
@@ -33,7 +33,7 @@ export function unrecordedVersion({ code, unrecorded }: Guard, generation = 0): 
 
 /**
  * Checks that a state machine may start from a snapshot and the log after it.
- * @throws RaftError as `checkVersions` does.
+ * @throws RaftError as `admit` does.
  */
 export function checkLog(
   machine: Declaration,
@@ -47,7 +47,9 @@ export function checkLog(
   const index = Number.MAX_SAFE_INTEGER;
   if (known !== undefined) runs.push({ index, mark: { version: machine.version, previous: known }, lastCommand: 0 });
   try {
-    const { previous, warning } = checkVersions(machine, [{ name: "the prefix in etcd", state: manifest, runs }]);
+    const { previous, warning } = admit({ machine, checksCode: false }, [
+      { name: "the prefix in etcd", state: manifest, runs },
+    ]);
     return { previous: known ?? previous, warning: warning && onEtcd(warning) };
   } catch (error) {
     throw onEtcd(error as RaftError);

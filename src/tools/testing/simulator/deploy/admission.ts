@@ -1,6 +1,6 @@
 import { RaftError } from "../../../../base/errors/errors.ts";
-import { checkCode } from "../../../../cluster/deploy/code-check.ts";
-import { checkVersions, type StoredVersions } from "../../../../cluster/deploy/version-check.ts";
+import { admit } from "../../../../cluster/deploy/admit.ts";
+import type { StoredVersions } from "../../../../cluster/deploy/version-check.ts";
 import type { Declaration } from "../../../../machine/versions.ts";
 import { Violation } from "../checks/violation.ts";
 
@@ -22,10 +22,7 @@ export function refusalOn({ machine, stateIndex, lastCommand }: OldStore, next: 
     runs: [{ index: 1, mark: { version, previous: version, code }, lastCommand }],
     catchesUp: true,
   };
-  return refusalOf(() => {
-    checkVersions(next, [store]);
-    checkCode(next, [store], 1);
-  });
+  return refusalOf(() => admit({ machine: next, checksCode: true }, [store]));
 }
 
 /** Runs a start. @returns the error with which it is refused, if it is. */

@@ -1,0 +1,34 @@
+import type { RaftError } from "../../base/errors/errors.ts";
+import type { Declaration } from "../../machine/versions.ts";
+import { checkCode } from "./code-check.ts";
+import { checkVersions, type StoredVersions } from "./version-check.ts";
+
+// The one decision of a deploy. README.md has its table.
+
+/** A user's state machine that is about to start. */
+export interface Release {
+  readonly machine: Declaration;
+  /**
+   * Whether commands that other code has accepted under the same version are refused. False with `checkReplay: false`,
+   * and for a process that attaches, since the owner's stop may leave nothing to replay before that takes over.
+   */
+  readonly checksCode: boolean;
+}
+
+/** The terms on which a release may start. */
+export interface Admission {
+  /** The version of unrecorded commands: the `previous` of this start's marks. */
+  readonly previous: number;
+  readonly warning: RaftError | undefined;
+}
+
+/**
+ * Decides whether a release may start from the stores of one cluster. It changes nothing.
+ * @param voters the number of voters, including those whose stores are missing. Default: one for each store.
+ * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
+ */
+export function admit(release: Release, stores: readonly StoredVersions[], voters = stores.length): Admission {
+  const admission = checkVersions(release.machine, stores);
+  if (release.checksCode) checkCode(release.machine, stores, voters);
+  return admission;
+}
