@@ -2,6 +2,9 @@
 
 // flotilla's own clocks must be captured while they are real.
 import "../timers.ts";
+import { watchModules } from "./module-graph.ts";
 import { installProxies } from "./replace-clocks.ts";
 
 installProxies();
+// A state machine may import a file that a preload has imported before.
+watchModules();

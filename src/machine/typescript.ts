@@ -10,7 +10,9 @@ import { isSource, ownModule } from "../home.ts";
 /** The part of `workerData` that marks a thread as flotilla's. */
 export const OWN_THREAD = { isFlotillaThread: true } as const;
 
-const isOwnThread = (workerData as Partial<typeof OWN_THREAD> | null | undefined)?.isFlotillaThread === true;
+/** Whether flotilla has started this thread. */
+export const isOwnThread: boolean =
+  (workerData as Partial<typeof OWN_THREAD> | null | undefined)?.isFlotillaThread === true;
 
 /**
  * Runs `load`, which imports the module at `href`, with tsx's loader if the module needs it.

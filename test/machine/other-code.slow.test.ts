@@ -1,10 +1,12 @@
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import type { Supervisor } from "../../src/actors/app/supervisor.ts";
 import { restore, type SupervisorOptions } from "../../src/index.ts";
 import { newDirectory, share } from "../actors/attach/shared.ts";
 import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { compiled } from "../built/compiled.ts";
 import { kill } from "./fixtures/releases.ts";
 
 const ONE = { peers: 1 } as const;
@@ -66,6 +68,54 @@ test.each([inMemory, durable])(
     expect(await totalsOf(await paid(start()))).toEqual([190, 190, 190]);
   },
 );
+
+test("an edit of an import after a kill is refused", async () => {
+  const { module, start } = appOf('export { default } from "./rules.mjs";');
+  const editRules = (fee: number) => writeFileSync(join(dirname(module), "rules.mjs"), inMemory(fee));
+  const options = { ...ONE, reuseThreads: false };
+  editRules(0);
+  await kill(await paid(start(options)));
+  editRules(10);
+  expect((await raftError(start(options))).message).toMatch(/imports has changed/);
+  editRules(0);
+  expect(await totalOf(await start(options))).toBe(100);
+});
+
+test("a machine with two other names is refused, also after a restore, until it is accepted", async () => {
+  const { module, start } = appOf(inMemory(0).replace("class", "class Wallet"));
+  const [other, file, directory] = ["till.mjs", "backup", "data"].map((name) => join(dirname(module), name)) as [
+    string,
+    string,
+    string,
+  ];
+  writeFileSync(other, inMemory(0).replace("class", "class Till"));
+  const first = await paid(start(ONE));
+  await first.backup(file);
+  await first.stop();
+  await restore(file, directory);
+  const refusal = { code: "ERR_MACHINE_MODULE", message: expect.stringMatching(/"Wallet".*"Till"/) };
+  const till = { ...ONE, machine: other };
+  expect(await raftError(start({ ...till, directory }))).toMatchObject(refusal);
+  // The first refusal must not record the names.
+  expect(await raftError(start(till))).toMatchObject(refusal);
+  expect(await raftError(start(till))).toMatchObject(refusal);
+  await (await start({ ...till, checkReplay: false })).stop();
+  expect(await totalOf(await start(till))).toBe(100);
+});
+
+test.each([
+  ["map", `export { KeyValueMap as default } from "${pathToFileURL(compiled("src/index.ts"))}";`],
+  ["durable map", `export { default } from "${pathToFileURL(compiled("src/cluster/kv/map/durable-key-value.ts"))}";`],
+])("a file that exports the %s again has no hash, and no snapshot at a stop", async (_, source) => {
+  const { module, edit, start } = appOf(source);
+  const first = await start(ONE);
+  await first.propose({ op: "put", key: "a", value: 1 }, PATIENT);
+  await first.stop();
+  edit(`${source} // edited`);
+  const second = await start({ ...ONE, machine: { module, options: { maxChanges: 5 } } });
+  expect(await second.peer("p1").status()).toMatchObject({ snapshotIndex: 0 });
+  expect(await second.query({ op: "get", key: "a" }, PATIENT)).toBe(1);
+});
 
 test("changed options are named, and a higher version may replay the commands", async () => {
   const { module, edit, start } = appOf(inMemory(0));

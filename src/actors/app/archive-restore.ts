@@ -5,6 +5,7 @@ import { type ArchiveRestore, restoreArchive } from "../../cluster/archive/resto
 import { notingTakeover, type OnTakeover } from "../../cluster/archive/takeover-note.ts";
 import type { RestoreResult } from "../../cluster/backup/make-cluster.ts";
 import { holdsObjects } from "../../cluster/backup/object-backups.ts";
+import type { StoredVersions } from "../../cluster/deploy/version-check.ts";
 import type { Directories } from "../../cluster/directory/stored-cluster.ts";
 import { logText } from "../../cluster/monitoring/logger.ts";
 import type { ParsedOptions } from "../../cluster/options/supervisor-options.ts";
@@ -62,19 +63,24 @@ export function restoreForStart(
     replay = await replayObjects(target);
     await replay.run(backup);
   };
-  const check = async ({ state }: BackupHeader) => {
+  const probe = async (stores: readonly StoredVersions[]) => {
+    const { probeMachine } = await lazyImport(() => import("../../cluster/deploy/probe/probe-machine.ts"));
+    return probeMachine({ machine, stores, checksCode: options.checkReplay !== false }, stuckMs);
+  };
+  // A module of the user's may export a built-in map again.
+  const findKind = async () => (kind === "own" ? ((await probe([])).kinds[0] ?? kind) : kind);
+  const check = async ({ state, machineNames: names }: BackupHeader) => {
     checkFlushes(durability);
     if (kind === "objects") {
       invariant(replay !== undefined, () => "objects are tried before they are restored");
       await tryObjects?.(replay.fork());
     } else if (kind === "own") {
-      const { probeMachine } = await lazyImport(() => import("../../cluster/deploy/probe/probe-machine.ts"));
-      const stored = { name: archive.url, state: state?.index ? state : undefined, runs: scanner.runs };
-      await probeMachine({ machine, stores: [stored], checksCode: options.checkReplay !== false }, stuckMs);
+      const stored = { name: archive.url, state: state?.index ? state : undefined, runs: scanner.runs, names };
+      await probe([stored]);
     }
   };
   // A restored cluster must have the peers that `openCluster` expects.
-  const start = { peers: directories ? peers : options.peers, kind, createStore, check, onTakeover };
+  const start = { peers: directories ? peers : options.peers, findKind, createStore, check, onTakeover };
   const log = (message: string) => logger && logText(logger, "info", message);
   return prepareStart(archive, directories ?? (directory as string), start, log);
 }

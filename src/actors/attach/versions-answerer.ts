@@ -1,6 +1,6 @@
 import { scanVersions } from "../../cluster/deploy/stored-versions.ts";
 import type { Answerer } from "../../storage/inspection/answering.ts";
-import { readMeta } from "../../storage/tables/layout.ts";
+import { findMeta, readMeta } from "../../storage/tables/layout.ts";
 import { readBatches } from "../../storage/tables/log-records.ts";
 import { openLog } from "../../storage/tables/opening.ts";
 import type { ReadableRecords } from "../../storage/tables/records.ts";
@@ -12,6 +12,10 @@ export default async function openAnswerer(records: ReadableRecords): Promise<An
   const snapshot = readMeta(records, "snapshot")?.info;
   const { log } = openLog(records, snapshot);
   const state = { ...log, snapshot, applied: readMeta(records, "machine")?.applied };
-  const answer = () => scanVersions(state, (from, maxBytes) => readBatches(records, log, from, maxBytes));
+  const names = findMeta(records, "machineNames") ?? undefined;
+  const answer = () => ({
+    ...scanVersions(state, (from, maxBytes) => readBatches(records, log, from, maxBytes)),
+    names,
+  });
   return { answer, close: async () => {} };
 }

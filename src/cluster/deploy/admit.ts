@@ -1,6 +1,7 @@
 import type { RaftError } from "../../base/errors/errors.ts";
 import type { Declaration } from "../../machine/versions.ts";
 import { checkCode } from "./code-check.ts";
+import { checkNames } from "./name-check.ts";
 import { checkVersions, type StoredVersions } from "./version-check.ts";
 
 // The one decision of a deploy. README.md has its table.
@@ -13,6 +14,8 @@ export interface Release {
    * and for a process that attaches, since the owner's stop may leave nothing to replay before that takes over.
    */
   readonly checksCode: boolean;
+  /** Whether the data of a machine with other names is refused. No stop cures that. Default: `checksCode`. */
+  readonly checksNames?: boolean | undefined;
 }
 
 /** The terms on which a release may start. */
@@ -28,6 +31,7 @@ export interface Admission {
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
 export function admit(release: Release, stores: readonly StoredVersions[], voters = stores.length): Admission {
+  if (release.checksNames ?? release.checksCode) checkNames(release.machine, stores);
   const admission = checkVersions(release.machine, stores);
   if (release.checksCode) checkCode(release.machine, stores, voters);
   return admission;

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors/errors.ts";
+import { isHashOf } from "../../machine/code-hash.ts";
 import type { Declaration } from "../../machine/versions.ts";
 import { majority } from "../../raft/quorum.ts";
 import { IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./advice.ts";
@@ -37,7 +38,7 @@ export function checkCode(machine: Declaration, stores: readonly StoredVersions[
 export function findOtherCode(machine: Declaration, stores: readonly StoredVersions[]): OtherCode[] {
   const accepted = lastAcceptance(machine, stores);
   const isOther = ({ version, code = machine.code, lastCommand }: Replayed) =>
-    version === machine.version && code !== machine.code && lastCommand > accepted;
+    version === machine.version && !isHashOf(code, machine.code) && lastCommand > accepted;
   const find = (store: StoredVersions, logs: readonly StoredVersions[]): OtherCode[] => {
     // Only an empty learner is sure to get a snapshot instead of the entries that it lacks.
     const catchesUp = store.catchesUp || store.state !== undefined || store.runs.length > 1;
@@ -61,7 +62,9 @@ export function leftOutError(machine: Declaration, other: OtherCode): RaftError 
 function lastAcceptance({ version, code }: Declaration, stores: readonly StoredVersions[]): number {
   const accepting = stores
     .flatMap(({ runs }) => runs)
-    .filter(({ mark }) => typeof mark === "object" && mark.accepts && mark.version === version && mark.code === code);
+    .filter(
+      ({ mark }) => typeof mark === "object" && mark.accepts && mark.version === version && isHashOf(mark.code, code),
+    );
   return accepting.reduce((last, { index }) => Math.max(last, index), 0);
 }
 
@@ -72,9 +75,10 @@ function describe(machine: Declaration, { store, code }: OtherCode): string {
   );
 }
 
-/** Compares two results of `hashOfCode`. */
+/** Compares two results of `hashOfCode`. It names the imports only if nothing else has changed. */
 function whatHasChanged(before: string, now: string): string {
   const [[oldSource, oldOptions], [source, options]] = [before.split("-"), now.split("-")];
+  if (oldSource === source && oldOptions === options) return "a file that the state machine imports has changed";
   if (oldSource === source) return "the options of the state machine have changed";
   if (oldOptions === options) return "the file of the state machine has changed";
   return "the file and the options of the state machine have changed";

@@ -17,7 +17,7 @@ import type { RecordStore } from "../../storage/tables/record-store.ts";
  * lock the right machine out.
  */
 
-type KindStore = Pick<RecordStore, "state" | "read" | "readMachineKinds" | "saveMachineKinds">;
+type KindStore = Pick<RecordStore, "state" | "read" | "readMachineKinds">;
 
 /** About how many bytes of the log are read at a time. The first command usually decides. */
 const LOG_BYTES = 16 << 10;
@@ -32,21 +32,18 @@ const ADVICE: Readonly<Record<StateMachineKind, string>> = {
 };
 
 /**
- * Checks that a state machine of these kinds may use a store, and records them. Call it before the peer votes, appends
- * or applies.
+ * Checks that a state machine of these kinds may use a store. It changes nothing.
  * @param path the store's folder, for errors.
+ * @returns whether the store must record the kinds, before the peer votes, appends or applies.
  * @throws RaftError `ERR_MACHINE_MODULE` if the store has the data of another kind; what the store throws.
  */
-export function admitKinds(store: KindStore, kinds: Kinds, path: string): void {
+export function admitKinds(store: KindStore, kinds: Kinds, path: string): boolean {
   const recorded = store.readMachineKinds();
-  if (recorded?.join() === kinds.join()) return;
+  if (recorded?.join() === kinds.join()) return false;
   const isEmpty = store.state.snapshot === undefined && commandsIn(store).next().done;
-  if (isEmpty || (recorded !== undefined && overlap(recorded, kinds))) {
-    store.saveMachineKinds(kinds);
-    return;
-  }
+  if (isEmpty || (recorded !== undefined && overlap(recorded, kinds))) return true;
   const [writer] = recorded ?? otherWriters(store, kinds);
-  if (writer === undefined) return;
+  if (writer === undefined) return false;
   throw otherKind(path, writer, kinds, ADVICE, "directory");
 }
 

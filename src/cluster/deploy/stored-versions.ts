@@ -1,3 +1,4 @@
+import type { MachineNames } from "../../machine/names.ts";
 import { withoutSecret } from "../../machine/secret.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import {
@@ -15,6 +16,8 @@ export interface VersionReport {
   readonly machine: Declaration;
   readonly state: Omit<AppliedState, "time"> | undefined;
   readonly runs: readonly VersionRun[];
+  /** See `StoredVersions.names`. */
+  readonly names?: MachineNames | undefined;
 }
 
 /** About how many bytes of the log are read at a time. */

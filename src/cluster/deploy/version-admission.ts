@@ -55,8 +55,8 @@ export class VersionAdmission {
   /** @param report undefined for a built-in state machine. */
   opened(name: PeerId, report: VersionReport | undefined, isVoter: boolean): void {
     if (report === undefined) return;
-    const { machine, state, runs } = report;
-    const store = { name, state, runs, catchesUp: isVoter };
+    const { machine, state, runs, names } = report;
+    const store = { name, state, runs, names, catchesUp: isVoter };
     this.#latest.set(name, { store, code: machine.code });
     if (this.#previous !== undefined) return;
     this.#machine = machine;
@@ -102,7 +102,7 @@ export class VersionAdmission {
 function editedError(name: PeerId): RaftError {
   return new RaftError(
     "ERR_MACHINE_MODULE",
-    `${name} stays down, since the file of the state machine has changed while the cluster runs, and the peers would ` +
-      "differ. Call stop(), and start the cluster again. Or undo the change, and start the peer",
+    `${name} stays down, since the file of the state machine, or one that it imports, has changed while the cluster ` +
+      "runs, and the peers would differ. Call stop(), and start the cluster again. Or undo the change, and start the peer",
   );
 }

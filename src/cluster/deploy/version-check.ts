@@ -1,6 +1,7 @@
 import { tagged } from "../../base/errors/error-data.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { unlessThrown } from "../../base/errors/thrown.ts";
+import type { MachineNames } from "../../machine/names.ts";
 import { versionNumber } from "../../machine/version-number.ts";
 import type { Declaration, VersionRun } from "../../machine/versions.ts";
 import { majority } from "../../raft/quorum.ts";
@@ -17,6 +18,8 @@ export interface StoredVersions {
   readonly state: Omit<AppliedState, "time"> | undefined;
   /** Its whole log, which may begin before that state; see `VersionScanner`. */
   readonly runs: readonly VersionRun[];
+  /** The names of the last state machine that has started from it. Undefined if they are unknown, or not to be checked. */
+  readonly names?: MachineNames | undefined;
   /** Whether a leader would send it the entries that it lacks. An empty learner gets a snapshot instead. Default false. */
   readonly catchesUp?: boolean;
 }

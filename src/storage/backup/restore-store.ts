@@ -48,6 +48,7 @@ export async function restoreStore(
   const store = await LmdbStore.open(options);
   try {
     if (header.machineKinds !== undefined) store.saveMachineKinds(header.machineKinds);
+    store.saveMachineNames(header.machineNames);
     const loader = new BackupLoader(store, header, configuration);
     for await (const part of parts) {
       if (part.kind === "state") loader.addState(part.data);

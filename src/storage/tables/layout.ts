@@ -1,4 +1,5 @@
 import type { StateMachineKind } from "../../machine/kinds.ts";
+import type { MachineNames } from "../../machine/names.ts";
 import type { HardState } from "../../raft/effects.ts";
 import type { Batch, Configuration, ConfigurationEntry } from "../../raft/entry.ts";
 import type { TermRun } from "../../raft/log.ts";
@@ -22,6 +23,8 @@ export interface Meta {
   readonly machine: MachinePointer | null;
   /** The kinds of the state machine that wrote the store. Missing if it has data from a version that recorded none. */
   readonly machineKinds: readonly StateMachineKind[];
+  /** The names of the last state machine that has started from the store. Null or missing unless that was a user's. */
+  readonly machineNames: MachineNames | null;
   /** The number of records in `machine`, on both sides and in runs. Only LMDB's tables have it; see record-count.ts. */
   readonly machineRecords: number;
   /**

@@ -1,5 +1,7 @@
+import { isDeepStrictEqual } from "node:util";
 import { invariant, RaftError } from "../../base/errors/errors.ts";
 import type { StateMachineKind } from "../../machine/kinds.ts";
+import type { MachineNames } from "../../machine/names.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";
@@ -144,6 +146,17 @@ export class RecordStore implements PeerStore {
   /** @internal @throws RaftError as `save` does. */
   saveMachineKinds(kinds: readonly StateMachineKind[]): void {
     this.#write(() => this.commit([metaWrite("machineKinds", kinds)]));
+  }
+
+  /** @internal See `Meta.machineNames`. */
+  readMachineNames(): MachineNames | undefined {
+    return this.#read(() => findMeta(this.#records, "machineNames")) ?? undefined;
+  }
+
+  /** @internal Writes only if the names are new. @throws RaftError as `save` does. */
+  saveMachineNames(names: MachineNames | undefined): void {
+    if (isDeepStrictEqual(names, this.readMachineNames())) return;
+    this.#write(() => this.commit([metaWrite("machineNames", names ?? null)]));
   }
 
   /** @internal Makes the builds that would misread this one's data refuse the store. @throws as `save` does. */

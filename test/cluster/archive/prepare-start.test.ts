@@ -40,7 +40,7 @@ async function place() {
     writeFileSync(join(url, name), bytes);
   }
   const prepare = (restore: boolean | "required", log: (message: string) => void = expect.unreachable) =>
-    prepareStart({ ...SETTINGS, url, restore }, directory, { peers: undefined, kind: "objects" }, log);
+    prepareStart({ ...SETTINGS, url, restore }, directory, { peers: undefined, findKind: async () => "objects" }, log);
   return { url, directory, prepare, isTakenOver: () => existsSync(join(url, "takeovers")) };
 }
 
@@ -56,7 +56,7 @@ test("a required restore refuses an empty archive, unless the directory has a cl
   onTestFinished(remove);
   const settings = { ...SETTINGS, url: join(path, "mistyped"), restore: "required" } as const;
   const prepare = (directory: string) =>
-    prepareStart(settings, directory, { peers: undefined, kind: "objects" }, expect.unreachable);
+    prepareStart(settings, directory, { peers: undefined, findKind: async () => "objects" }, expect.unreachable);
   await expect(prepare(join(path, "data"))).rejects.toMatchObject({
     code: "ERR_ARCHIVE_MISMATCH",
     message: expect.stringMatching(/mistyped is empty.*first deploy .* needs archive.restore: true/),

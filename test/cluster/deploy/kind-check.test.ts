@@ -28,7 +28,8 @@ function write(disk: MemoryDisk, commands: readonly unknown[], version?: number)
 
 function admits(disk: MemoryDisk, ...kinds: StateMachineKind[]): boolean {
   try {
-    admitKinds(open(disk), kinds, "data/p1");
+    const store = open(disk);
+    if (admitKinds(store, kinds, "data/p1")) store.saveMachineKinds(kinds);
     return true;
   } catch (error) {
     expect(error).toMatchObject({ code: "ERR_MACHINE_MODULE" });

@@ -40,6 +40,6 @@ it("what a class posts is not taken for a result", async () => {
 });
 
 it("what a machine posts is not taken for the result of its check", async () => {
-  const declaration = await probeMachine({ machine: parseOptions({ machine }).machine, stores: [] }, 0);
+  const { declaration } = await probeMachine({ machine: parseOptions({ machine }).machine, stores: [] }, 0);
   expect(declaration).toMatchObject({ isDurable: false });
 });

@@ -22,7 +22,7 @@ const ATTEMPTS = 3;
 
 /** The start that may need a restore. */
 interface Start extends Pick<ArchiveRestore, "peers" | "createStore" | "check" | "onTakeover"> {
-  readonly kind: StateMachineKind;
+  readonly findKind: () => Promise<StateMachineKind>;
 }
 
 /**
@@ -34,7 +34,7 @@ interface Start extends Pick<ArchiveRestore, "peers" | "createStore" | "check" |
 export async function prepareStart(
   { url, restore }: ArchiveSettings,
   directories: Directories,
-  { kind, ...start }: Start,
+  { findKind, ...start }: Start,
   log: (message: string) => void,
 ): Promise<void> {
   const paths = pathsOf(directories);
@@ -51,6 +51,7 @@ export async function prepareStart(
   if (last === 0 && restore === "required" && !contents.some(({ hasCluster }) => hasCluster)) throw isEmpty(url, where);
   if (last === 0) return;
   if (!restore) throw hasData(url, where);
+  const kind = await findKind();
   log(`restoring ${url} into ${where}`);
   let loggedAt = performance.now();
   const onProgress = ({ bytes, time }: RestoreProgress) => {

@@ -1,24 +1,23 @@
 import { fromErrorData } from "../../../base/errors/error-data.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { appFlags } from "../../../base/system/app-flags.ts";
-import type { Declaration } from "../../../machine/versions.ts";
 import { createMachineCalls, MachineCalls } from "../../threads/machine-calls.ts";
 import { Preloads } from "../../threads/preloads.ts";
 import { SupervisedThread } from "../../threads/supervised-thread.ts";
 import type { TaskData } from "../../threads/task.ts";
-import type { Probe, ProbeResult } from "./probe-task.ts";
+import type { Probe, Probed, ProbeResult } from "./probe-task.ts";
 
-type Question = Pick<Probe, "machine" | "stores" | "checksCode">;
+type Question = Pick<Probe, "machine" | "stores" | "checksCode" | "checksNames">;
 
 /**
  * Loads and constructs a state machine in a thread, as a peer would, and checks that it could start from the stores.
  * @throws RaftError `ERR_MACHINE_MODULE`, or `ERR_MACHINE_STUCK` if loading takes longer than `stuckMs`.
  */
-export async function probeMachine(question: Question, stuckMs: number): Promise<Declaration> {
+export async function probeMachine(question: Question, stuckMs: number): Promise<Probed> {
   const preloads = new Preloads(appFlags().preloads);
   for (;;) {
     const result = await probeOnce(question, stuckMs, preloads);
-    if (result.kind === "loaded") return result.declaration;
+    if (result.kind === "loaded") return result;
     const error = fromErrorData(result.error);
     if (!result.mayLoadOnRetry) throw error;
     preloads.need(error);

@@ -1,4 +1,6 @@
 import { type ErrorData, errorData } from "../../../base/errors/error-data.ts";
+import type { Kinds } from "../../../machine/kind-rules.ts";
+import { loadedKinds } from "../../../machine/kinds.ts";
 import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";
 import { type Declaration, declarationOf } from "../../../machine/versions.ts";
 import { loadMachine } from "../../replica/load-machine.ts";
@@ -14,20 +16,29 @@ export interface Probe {
   readonly stores: readonly StoredVersions[];
   /** Whether commands of other code are refused. Default false. */
   readonly checksCode?: boolean;
+  /** See `Release.checksNames`. */
+  readonly checksNames?: boolean;
   /** See `importFactory`. */
   readonly leftOut: readonly string[];
   /** The memory of the thread's `MachineCalls`. */
   readonly calls: SharedArrayBuffer;
 }
 
+/** A state machine that could start. */
+export interface Probed {
+  readonly declaration: Declaration;
+  readonly kinds: Kinds;
+}
+
 export type ProbeResult =
-  | { readonly kind: "loaded"; readonly declaration: Declaration }
+  | ({ readonly kind: "loaded" } & Probed)
   | { readonly kind: "refused"; readonly error: ErrorData; readonly mayLoadOnRetry: boolean };
 
 export default async function probe({
   machine,
   stores,
   checksCode = false,
+  checksNames,
   leftOut,
   calls,
 }: Probe): Promise<ProbeResult> {
@@ -35,8 +46,9 @@ export default async function probe({
   published.enter("load", 0);
   try {
     const declaration = declarationOf((await loadMachine(machine, leftOut, "", [], published)).machine);
-    admit({ machine: declaration, checksCode }, stores);
-    return { kind: "loaded", declaration };
+    const kinds = loadedKinds(machine.module);
+    if (kinds.includes("own")) admit({ machine: declaration, checksCode, checksNames }, stores);
+    return { kind: "loaded", declaration, kinds };
   } catch (error) {
     const data = errorData(error, "ERR_MACHINE_MODULE");
     return { kind: "refused", error: data, mayLoadOnRetry: mayLoadOnRetry(error, leftOut) };

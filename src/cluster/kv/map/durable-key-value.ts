@@ -1,6 +1,6 @@
 import { ownModule } from "../../../home.ts";
 import { blindDelete, getStored, putDecoded, type StoredValue } from "../../../machine/built-in-writer.ts";
-import { noteBuiltIn } from "../../../machine/kinds.ts";
+import { noteBuiltIn, noteMapClass } from "../../../machine/kinds.ts";
 import { endOfValue, uintAt } from "../../../machine/msgpack.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
@@ -41,6 +41,10 @@ export default class DurableKeyValueMap
   readonly durable = true;
   readonly version = 2;
   #history: ChangeHistory;
+
+  static {
+    noteMapClass(DurableKeyValueMap, "durable-map");
+  }
 
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("durable-map");

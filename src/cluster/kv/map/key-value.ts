@@ -1,6 +1,6 @@
 import { strictOptions } from "../../../base/options/option-names.ts";
 import { isFirstEdition } from "../../../machine/edition.ts";
-import { noteBuiltIn } from "../../../machine/kinds.ts";
+import { noteBuiltIn, noteMapClass } from "../../../machine/kinds.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import { RowFinder } from "../../../machine/rows.ts";
 import { Source } from "../../../machine/source.ts";
@@ -48,6 +48,10 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   /** The index of the last command. */
   #index = 0;
   #history: ChangeHistory;
+
+  static {
+    noteMapClass(KeyValueMap, "map");
+  }
 
   constructor(options: KeyValueMapOptions = {}) {
     noteBuiltIn("map");

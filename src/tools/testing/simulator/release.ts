@@ -115,7 +115,6 @@ export class Tenure {
       state: store.state,
       read: store.read.bind(store),
       readMachineKinds: () => kindsOf(this.release),
-      saveMachineKinds: () => {},
     };
     admitKinds(recording, kindsOf(next), `the store of ${id}`);
   }

@@ -1,10 +1,10 @@
 import { isObject } from "../../../base/is-object.ts";
 import { KeyValueMap } from "../../../cluster/kv/map/key-value.ts";
 import { parseOptions } from "../../../cluster/options/supervisor-options.ts";
-import { codeOf, hashOfCode, sourceOfClass, sourceOfModule, withCode } from "../../../machine/code-hash.ts";
+import { codeOf, hashOfCode, sourceOfClass, withCode } from "../../../machine/code-hash.ts";
 import type { Kinds } from "../../../machine/kind-rules.ts";
-import { kindOfModule } from "../../../machine/kinds.ts";
-import { factoryOf, importDefaultClass, isDurable, type MachineSpec } from "../../../machine/load.ts";
+import { kindOfMapClass, kindOfModule } from "../../../machine/kinds.ts";
+import { factoryOf, importWithCode, isDurable, type MachineSpec } from "../../../machine/load.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import type { AnyStateMachine, StateMachineClass } from "../../../machine/state-machine.ts";
 import { withVirtualDate } from "../globals/readings.ts";
@@ -27,9 +27,11 @@ export function parseMachine(machine: unknown): MachineChoice {
 /** Loads a machine into this thread. @returns its factory. @throws RaftError `ERR_MACHINE_MODULE` */
 export async function loadChoice({ module, options, Class }: MachineChoice): Promise<() => AnyStateMachine> {
   if (module === undefined) return () => new KeyValueMap();
-  const Machine = Class ?? (await importDefaultClass(module, [], withVirtualDate));
+  const { Machine, code } =
+    Class === undefined
+      ? await importWithCode(module, options, [], withVirtualDate)
+      : { Machine: Class, code: hashOfCode(sourceOfClass(Class), options) };
   const name = Class === undefined ? module : `the class ${Class.name || "without a name"}`;
-  const code = hashOfCode(Class === undefined ? sourceOfModule(module) : sourceOfClass(Class), options);
   const create = await factoryOf(Machine, name, options, []);
   return () => withCode(create(), code);
 }
@@ -41,7 +43,7 @@ export function isSameCode(one: AnyStateMachine, other: AnyStateMachine): boolea
 
 /** Like `loadedKinds`, for a thread that has loaded several machines. A subclass of a built-in map has that kind too. */
 export function kindsOf({ module }: MachineSpec, machine: AnyStateMachine): Kinds {
-  const kind = kindOfModule(module);
+  const kind = kindOfMapClass(machine.constructor) ?? kindOfModule(module);
   if (kind !== "own" || !(BUILT_IN_VERSION in machine)) return [kind];
   return [kind, isDurable(machine) ? "durable-map" : "map"];
 }
