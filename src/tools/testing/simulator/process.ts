@@ -5,8 +5,8 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/t
 import type { RaftError } from "../../../base/errors/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
-import { setCommandSecret } from "../../../machine/command-clock.ts";
 import { secretOfSeed } from "../../../machine/secret.ts";
+import { versionNumber } from "../../../machine/version-number.ts";
 import type { Role } from "../../../raft/state.ts";
 import type { PeerStore } from "../../../storage/store.ts";
 import type { Checker } from "./checks/checker.ts";
@@ -49,6 +49,8 @@ export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "befor
   readonly machine: WatchedMachine;
   /** Creates the instance for a snapshot from the leader. Default: the machine is treated like a built-in one. */
   readonly createMachine?: () => WatchedMachine;
+  /** See `Tenure.isOwn`. Default: false. */
+  readonly isOwn?: boolean;
   /** Omitted for the first release. */
   readonly deployed?: Deployed | undefined;
   readonly clock: SimClock;
@@ -114,7 +116,6 @@ export class Process implements Subject {
     const timing = timingOf(plan);
     const share = new Draw(plan.seed, "own bytes", id).random();
     const withOwnBytes = (inner: WatchedMachine) => (plan.ownBytes ? withSnapshotPrefix(inner, share) : inner);
-    const secret = secretOfSeed(plan.seed);
     this.machine = machine;
     this.driver = new Driver({
       raft: {
@@ -131,9 +132,9 @@ export class Process implements Subject {
       store,
       machine: withOwnBytes(machine),
       createMachine: createMachine && (() => withOwnBytes(this.#replaceMachine(createMachine()))),
-      previousVersion: deployed === undefined ? machine.appliesSince : deployed.previousVersion,
+      previousVersion: options.isOwn ? (deployed?.previousVersion ?? versionNumber(machine.version)) : undefined,
       acceptsOtherCode: deployed?.acceptsOtherCode === true,
-      secret,
+      secret: secretOfSeed(plan.seed),
       ...(options.intake && { intake: options.intake }),
       clock,
       links: { send: (bundles) => this.#send(bundles.map(packetOf)) },
@@ -146,8 +147,6 @@ export class Process implements Subject {
       },
       calls: {
         enter: (call) => {
-          // The commands of the first release have no mark from which the replica could read their secret.
-          if (deployed !== undefined) setCommandSecret(secret);
           // Later steps of a command are not crash points: the machine would treat `Killed` as the command's error.
           if (call === "apply" && this.#call === "apply") return;
           this.#call = call;

@@ -1,5 +1,6 @@
 import DurableKeyValueMap from "../../../cluster/kv/map/durable-key-value.ts";
 import { decode, pack } from "../../../machine/codec.ts";
+import type { Kinds } from "../../../machine/kind-rules.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Operation } from "../history.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";
@@ -61,8 +62,9 @@ export function machineScenario(
   const next = workload === undefined ? keyValueSteps(plan) : customSteps(workload, () => world.queue.now);
   const isDurableMap = workload === undefined && plan.durable;
   const create = isDurableMap ? (): AnyStateMachine => new DurableKeyValueMap() : createMachine;
-  const comparison = workload === undefined ? { exactSnapshots: true } : { samplesLargeStates: true };
-  const world: World = new World({ plan, createMachine: create, ...comparison, workload, next, ...more });
+  const kinds = (): Kinds => [isDurableMap ? "durable-map" : "map"];
+  const traits = workload === undefined ? { kinds, exactSnapshots: true } : { samplesLargeStates: true };
+  const world: World = new World({ plan, createMachine: create, ...traits, workload, next, ...more });
   return {
     world,
     counts: world.clients.counts,

@@ -1,3 +1,5 @@
+import { withCode } from "../../../machine/code-hash.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import { timingOf } from "../../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../../actors/recording/traced-raft.ts";
 import { type DiskFault, diskError } from "../../../actors/shared/disk-faults.ts";
@@ -136,7 +138,7 @@ export class SimPeer {
   /** Starts a process, unless one is running or all peers are stopped. An error during startup counts as a death. */
   start(): void {
     const { plan, checker, createRaft, ambush, queue } = this.#options;
-    const { release, deployed, intake, isOver } = this.#options.tenure();
+    const { release, deployed, intake, isOver, isOwn, code } = this.#options.tenure();
     const { createMachine } = release;
     if (this.process !== undefined || isOver) return;
     this.#elapsed = 0;
@@ -174,7 +176,8 @@ export class SimPeer {
       const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
       const inner = createMachine();
       const who = `${this.id} (incarnation ${store.state.incarnation})`;
-      const machine = checker.watch(inner, who, wall);
+      const watch = (instance: AnyStateMachine) => withCode(checker.watch(instance, who, wall), code);
+      const machine = watch(inner);
       const simulated = new SimStore(store, {
         at,
         touch: () => {
@@ -198,7 +201,8 @@ export class SimPeer {
           coldStart,
           store: simulated,
           machine,
-          createMachine: () => checker.watch(createMachine(), who, wall),
+          createMachine: () => watch(createMachine()),
+          isOwn,
           deployed,
           intake,
           clock: this.clock,

@@ -13,6 +13,8 @@ const DECODING = { decodes: true };
 
 /** The machine that a deploy brings. */
 export interface DeployedMachines extends CheckedMachines {
+  /** See `SupervisorOptions.checkReplay`. Default: true. */
+  readonly checksCode?: boolean | undefined;
   /** Whether it must give the previous release's commands the results that they had. Default: false. */
   readonly repeatsResults?: boolean | undefined;
   /**

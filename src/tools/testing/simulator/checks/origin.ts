@@ -3,6 +3,7 @@ import { Replica } from "../../../../cluster/replica/replica.ts";
 import { construct, setCommandSecret } from "../../../../machine/command-clock.ts";
 import { isDurable } from "../../../../machine/load.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
+import { NO_CALLS } from "../../../../cluster/threads/machine-calls.ts";
 import { type Batch, EntryReader } from "../../../../raft/entry.ts";
 import type { PeerStore } from "../../../../storage/store.ts";
 import { Pulse } from "../pulse.ts";
@@ -62,14 +63,14 @@ export class StoredOrigin implements Origin {
     const machine = isDurable(inner) ? new DurableState(inner, store.machine) : inner;
     const held = ownBytes && !isDurable(inner) ? (withSnapshotPrefix(inner, 0) as StateMachine) : machine;
     const from = (index: number) => this.#batches.filter(({ lastIndex }) => lastIndex >= index);
-    // The commands of the first release have no mark from which the replica could read their secret.
-    const calls = { enter: () => setCommandSecret(secret), leave: () => {} };
-    const replica = new Replica(name, held, calls, undefined, assumed === undefined ? undefined : { assumed, from });
+    const replica = new Replica(name, held, NO_CALLS, undefined, assumed === undefined ? undefined : { assumed, from });
     construct(() => replica.start(store.state, () => store.readSnapshot()));
     for (const batch of from(replica.lastApplied + 1)) {
       Pulse.current.progress();
       replica.apply(new EntryReader(batch, replica.lastApplied + 1), batch.lastIndex);
     }
+    // A replay goes on without the replica, and so reads no marks.
+    setCommandSecret(secret);
     return { replica, machine };
   }
 }

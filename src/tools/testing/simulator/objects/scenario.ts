@@ -44,6 +44,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
   const world = new World({
     plan: { ...worldPlan, commandsPerSecond: BACKGROUND_PER_SECOND, maxPendingBytes },
     createMachine: () => new ObjectStore({ isShared: !plan.isAlone }),
+    kinds: () => ["objects"],
     reference: ledger,
     exactSnapshots: true,
     next: backgroundSteps,
