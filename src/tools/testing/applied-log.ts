@@ -59,6 +59,11 @@ export class AppliedLog {
     return this.#commands;
   }
 
+  /** The highest index that any peer has applied. 0 if none has. */
+  get lastIndex(): number {
+    return Math.max(0, ...Array.from(this.#reached.values(), ({ highest }) => highest));
+  }
+
   /**
    * Adds the entries that a peer applied in one step.
    * @throws LabError if an entry or its outcome differs from an earlier one at its index, or if the peer applies it
@@ -80,6 +85,11 @@ export class AppliedLog {
       }
       if (outcome !== undefined) this.#results?.take(entry, { peer, outcome });
     }
+  }
+
+  /** See `AppliedResults.changeCode`. */
+  changeCode(): void {
+    this.#results?.changeCode();
   }
 
   /** From now on, results are not compared with those that were reported so far. */

@@ -6,6 +6,7 @@ import type { PeerId } from "../../raft/message.ts";
 import { compareOutcomes, describeOutcome, type Mismatch } from "./difference.ts";
 import { inspectShort } from "./inspect-short.ts";
 import { LabError } from "./lab-error.ts";
+import { KEEP_OR_ACCEPT_OUTCOME } from "./replayed-outcome.ts";
 
 /** How many bytes of results are kept for the peers that apply a command later. The oldest are dropped first. */
 const MAX_KEPT_BYTES = 64 << 20;
@@ -18,18 +19,35 @@ interface Report {
   readonly outcome: TracedOutcome;
 }
 
-/** Checks that each command has the same outcome on every peer, and in every incarnation of a peer. */
+/** A report that later ones are compared with. */
+interface Kept extends Report {
+  /** How often the code had changed by then. */
+  readonly code: number;
+}
+
+/**
+ * Checks that each command has the same outcome on every peer, and in every incarnation of a peer. Under other code, it
+ * must only succeed or throw as it did.
+ */
 export class AppliedResults {
-  /** The first report for each index, in the order of arrival. */
-  readonly #first = new Map<number, Report>();
+  /** The first report for each index under the latest code that has applied it, in the order of arrival. */
+  readonly #first = new Map<number, Kept>();
   /** Yields the oldest report that is kept. An iterator of a Map also visits what is added later. */
   readonly #oldest = this.#first.entries();
   #keptBytes = 0;
+  #code = 0;
+
+  /** The later reports come from other code. */
+  changeCode(): void {
+    this.#code++;
+  }
 
   /** @throws LabError if the outcome differs from the first one that was reported for this entry. */
-  take({ index, command }: AppliedEntry, report: Report): void {
+  take(entry: AppliedEntry, report: Report): void {
+    const { index, command } = entry;
     const first = this.#first.get(index);
-    if (first === undefined) {
+    if (first?.code !== this.#code) {
+      if (first !== undefined) checkReplayed(entry, first, report);
       this.#keep(index, report);
       return;
     }
@@ -46,14 +64,24 @@ export class AppliedResults {
   }
 
   #keep(index: number, report: Report): void {
-    this.#first.set(index, report);
-    this.#keptBytes += sizeOf(report.outcome);
+    const replaced = this.#first.get(index);
+    this.#first.set(index, { ...report, code: this.#code });
+    this.#keptBytes += sizeOf(report.outcome) - (replaced === undefined ? 0 : sizeOf(replaced.outcome));
     while (this.#keptBytes > MAX_KEPT_BYTES) {
       const [oldest, { outcome }] = this.#oldest.next().value as [number, Report];
       this.#first.delete(oldest);
       this.#keptBytes -= sizeOf(outcome);
     }
   }
+}
+
+/** @throws LabError if the command has thrown in only one of the two reports. */
+function checkReplayed({ index, command }: AppliedEntry, before: Report, { peer, outcome }: Report): void {
+  if ((before.outcome.kind === "threw") === (outcome.kind === "threw")) return;
+  throw new LabError(
+    `The command ${inspectShort(command)} at index ${index} ${inWords(contentOf(before.outcome))} before the deploy, ` +
+      `but ${inWords(contentOf(outcome))} when ${peer} replayed it.\n${KEEP_OR_ACCEPT_OUTCOME}`,
+  );
 }
 
 function sizeOf(outcome: TracedOutcome): number {
@@ -67,8 +95,11 @@ function compare(one: TracedOutcome, other: TracedOutcome): Omit<Mismatch, "path
   }
   const [first, second] = [contentOf(one), contentOf(other)];
   if (typeof first !== "string" && typeof second !== "string") return compareOutcomes(first, second);
-  const inWords = (content: Applied | string) => (typeof content === "string" ? content : describeOutcome(content));
   return first === second ? undefined : { one: inWords(first), other: inWords(second), detail: "" };
+}
+
+function inWords(content: Applied | string): string {
+  return typeof content === "string" ? content : describeOutcome(content);
 }
 
 /** The outcome itself, or a description if the peer could not send it. */

@@ -11,6 +11,9 @@ const POLL_MS = 25;
 /** How long a snapshot's event may lag behind the events of entries that were applied after it. */
 const MAX_EVENT_DELAY_MS = 1_000;
 
+/** How long a deploy waits for its replay, which needs a leader. A later replay is checked too, and fails a later call. */
+const MAX_REPLAY_WAIT_MS = 5_000;
+
 /** How a cluster in virtual time is watched. */
 interface WatchOptions {
   /** The clock for all limits of time. Default: real time. */
@@ -23,6 +26,8 @@ interface WatchOptions {
 export interface Deployed {
   /** Whether a replayed command must have the result that it had before. */
   readonly isSameCode: boolean;
+  /** Whether it must at least succeed or throw as it did. False with `checkReplay: false`. */
+  readonly checksReplay: boolean;
 }
 
 /**
@@ -45,6 +50,7 @@ export class ClusterWatch {
   #throws = 0;
   /** The events of a deploy's start, whose outcome decides how they are checked. */
   #postponed: ClusterEvent[] | undefined;
+  #hasEnded = false;
 
   /** @param mayCrash whether unexpected crashes are allowed. */
   constructor(mayCrash: boolean, comparesResults = true, options: WatchOptions = {}) {
@@ -60,15 +66,18 @@ export class ClusterWatch {
       if (this.#postponed === undefined) this.#see(event);
       else this.#postponed.push(event);
     }
+    this.#hasEnded = true;
     this.#wake();
   }
 
   /**
-   * Runs the start of a deploy, once all peers have stopped. The crashes of a start that rejects are no failure of the
-   * cluster, and other code may give the old commands other results.
+   * Runs the start of a deploy, once all peers have stopped. The crashes and results of a start that rejects are no
+   * failure of the cluster. Other code may give the old commands other results, but they must succeed or throw as they did.
+   * @throws what `start` throws; LabError if the cluster has failed.
    */
   async duringStart(start: () => Promise<Deployed>): Promise<void> {
     await this.#drain();
+    const { lastIndex, commands } = this.log;
     const events: ClusterEvent[] = [];
     let deployed: Deployed | undefined;
     this.#postponed = events;
@@ -77,10 +86,12 @@ export class ClusterWatch {
     } finally {
       await this.#drain();
       this.#postponed = undefined;
-      if (!deployed?.isSameCode) this.log.forgetResults();
-      for (const event of events) if (deployed !== undefined || event.type !== "crash") this.#see(event);
-      if (deployed === undefined) this.log.forgetResults();
+      if (deployed?.checksReplay === false) this.log.forgetResults();
+      else if (!deployed?.isSameCode) this.log.changeCode();
+      for (const event of deployed === undefined ? events.flatMap(ofFailedStart) : events) this.#see(event);
     }
+    if (deployed.isSameCode || !deployed.checksReplay || commands === 0) return;
+    await this.until(MAX_REPLAY_WAIT_MS, () => this.#hasEnded || this.log.lastIndex > lastIndex || undefined);
   }
 
   /** Resolves once `follow` has read the events that were published so far, for which it needs only microtasks. */
@@ -221,4 +232,11 @@ export class ClusterWatch {
   #wake(): void {
     for (const wake of [...this.#waiting]) wake();
   }
+}
+
+/** What is checked of an event in a start that has rejected. The next start is compared with the release before it. */
+function ofFailedStart(event: ClusterEvent): ClusterEvent[] {
+  if (event.type === "crash") return [];
+  if (event.type !== "applied") return [event];
+  return [{ ...event, entries: event.entries.map(({ outcome: _, ...entry }) => entry) }];
 }

@@ -1,5 +1,3 @@
-import { withCode } from "../../../machine/code-hash.ts";
-import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import { timingOf } from "../../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../../actors/recording/traced-raft.ts";
 import { type DiskFault, diskError } from "../../../actors/shared/disk-faults.ts";
@@ -7,6 +5,8 @@ import type { Packet } from "../../../actors/transport/wire.ts";
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import { InvariantError, RaftError } from "../../../base/errors/errors.ts";
 import type { ChannelReply } from "../../../cluster/client/protocol.ts";
+import { withCode } from "../../../machine/code-hash.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Role } from "../../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../../storage/memory.ts";
 import type { Checker } from "./checks/checker.ts";

@@ -126,6 +126,44 @@ export function redeploys(
     });
   });
 
+  describe("a command that a higher version replays", () => {
+    const NEXT = { version: 2, appliesSince: 1 };
+    const failure = (message: RegExp) => ({ name: "LabError", message: expect.stringMatching(message) });
+
+    it("must not throw if it has succeeded, also after a refused deploy", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 8);
+      await expect(cluster.redeploy(wallet({ version: 2 }), KILL)).rejects.toMatchObject(refusal(/appliesSince/));
+      await expect(cluster.redeploy(wallet({ ...NEXT, limit: 6 }))).rejects.toMatchObject(
+        failure(/command 8 .*returned 8.*threw RangeError: 'more than 6'.*context\.version.*checkReplay: false/s),
+      );
+    });
+
+    it("must throw if it has thrown, in a durable machine too", async () => {
+      await using cluster = await start({ machine: till({ limit: 6 }) });
+      await expect(deposit(cluster, 8)).rejects.toThrow("more than 6");
+      await expect(cluster.redeploy(till({ version: 2 }), KILL)).rejects.toMatchObject(
+        failure(/command 8 .*threw RangeError: 'more than 6'.*returned undefined/s),
+      );
+    });
+
+    it("may have another result or error, whichever releases lie between", async () => {
+      await using cluster = await start({ machine: wallet({ limit: 6 }) });
+      await expect(deposit(cluster, 8)).rejects.toThrow("more than 6");
+      await depositOnAll(cluster, 5);
+      const verbose = wallet({ ...NEXT, limit: 7, isVerbose: true });
+      for (const next of [wallet({ limit: 6 }), verbose, verbose]) await cluster.redeploy(next, KILL);
+      expect((await deposit(cluster, 1)).result).toEqual({ total: 6 });
+    });
+
+    it("is not checked with checkReplay: false", async () => {
+      await using cluster = await start({ machine: wallet(), checkReplay: false });
+      await depositOnAll(cluster, 8);
+      await cluster.redeploy(wallet({ ...NEXT, limit: 6 }), KILL);
+      expect((await deposit(cluster, 1)).result).toBe(1);
+    });
+  });
+
   describe("the clients of a deploy", () => {
     it("calls in flight end, nothing is resent, and their session goes on", async () => {
       await using cluster = await start({ machine: wallet() });

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { reportVersions } from "../../../../src/cluster/deploy/stored-versions.ts";
 import { withCode } from "../../../../src/machine/code-hash.ts";
 import { commandBytes, type Entry, setCommandSecret } from "../../../../src/machine/command-clock.ts";
 import { secretOfSeed } from "../../../../src/machine/secret.ts";
@@ -142,6 +143,17 @@ test.each([
   expect(await stopCleanly(world)).toBeUndefined();
   world.deploy(next);
   expect(new Set(finish(world)).size).toBe(1);
+});
+
+test("the first release logs marks, and its run does not depend on the hash of its code", () => {
+  const [one, other] = ["a-b", "edited-options-imports"].map((code) => runningWorld(1, releaseOf(Sum, code)));
+  expect(one?.hash.hex).toBe(other?.hash.hex);
+  const stores = one?.peers.filter(({ isDamaged }) => !isDamaged).map((peer) => peer.copyStore().open()) ?? [];
+  const versions = stores.flatMap((store) => {
+    const { state, runs } = reportVersions(new Sum(), store);
+    return [state?.commandVersion, ...runs.map(({ mark }) => (typeof mark === "object" ? mark.version : mark))];
+  });
+  expect(new Set(versions.filter((version) => version !== undefined))).toEqual(new Set([1]));
 });
 
 test("a clean stop without a majority takes no snapshot, and warns", async () => {

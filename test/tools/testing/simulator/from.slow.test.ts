@@ -40,6 +40,11 @@ describe.each([
       wallet("version = 1; ids = true;"),
       wallet("version = 2; appliesSince = 1; ids = true;"),
     ],
+    [
+      "another error for the same commands",
+      wallet("version = 1; note({ cents }) { if (cents > 50) throw new Error('too much'); }"),
+      wallet("version = 2; appliesSince = 1; note({ cents }) { if (cents > 50) throw new RangeError('over 50'); }"),
+    ],
     ["the same machine", WALLET, WALLET],
   ])("a deploy with %s passes", async (_, from, machine) => {
     const { failures, warnings, deploys, commands } = await deploy(from, machine, options);
@@ -67,6 +72,20 @@ describe.each([
       FEE_FOR_ALL,
       "equal state after a deploy",
       /^replaying the old commands .*than restoring.*returned \d+ in the old machine, and returned \d+ in the replay/s,
+    ],
+    [
+      "a lower limit for old commands",
+      WALLET,
+      wallet("version = 2; appliesSince = 1; note({ cents }) { if (cents > 20) throw new Error('too much'); }"),
+      "equal results",
+      /^the command \{ cents: \d+ \}.*returned \d+.*threw Error: 'too much'.*context\.version/s,
+    ],
+    [
+      "an old command that no longer throws, although it writes the same",
+      ledger("version = 1; apply(...call) { super.apply(...call); throw new Error('closed'); }"),
+      ledger("version = 2; appliesSince = 1;"),
+      "equal results",
+      /^the command \{ account.*threw Error: 'closed'.*returned \d+/s,
     ],
     [
       "an old command that is scaled twice",

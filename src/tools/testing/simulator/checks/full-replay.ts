@@ -15,7 +15,7 @@ const DECODING = { decodes: true };
 export interface DeployedMachines extends CheckedMachines {
   /** See `SupervisorOptions.checkReplay`. Default: true. */
   readonly checksCode?: boolean | undefined;
-  /** Whether it must give the previous release's commands the results that they had. Default: false. */
+  /** Whether the previous release's commands must keep their results. Default: they must only succeed or throw as they did. */
   readonly repeatsResults?: boolean | undefined;
   /**
    * Called once, with the release's first entry, when that is committed and before a replica applies it. A migration
@@ -108,7 +108,9 @@ export class FullReplay {
     this.#startError = undefined;
     this.#earlier.push(this.states);
     this.#machines = machines;
-    this.states = new States(machines, this.#report, origin, machines.repeatsResults ? this.states : undefined);
+    const { checksCode = true, repeatsResults: isSameCode = false } = machines;
+    const previous = checksCode ? { states: this.states, isSameCode } : undefined;
+    this.states = new States(machines, this.#report, origin, previous);
   }
 
   #takeOver({ origin }: PendingDeploy, { firstIndex: index, time }: Batch): void {

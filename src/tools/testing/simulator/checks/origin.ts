@@ -3,11 +3,11 @@ import { Replica } from "../../../../cluster/replica/replica.ts";
 import { construct, setCommandSecret } from "../../../../machine/command-clock.ts";
 import { isDurable } from "../../../../machine/load.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
-import { NO_CALLS } from "../../../../cluster/threads/machine-calls.ts";
 import { type Batch, EntryReader } from "../../../../raft/entry.ts";
 import type { PeerStore } from "../../../../storage/store.ts";
 import { Pulse } from "../pulse.ts";
 import { withSnapshotPrefix } from "../snapshot-prefix.ts";
+import { NO_CALLS } from "./no-calls.ts";
 
 /** Where the replays of a deployed machine begin. It may be unable to apply the log from its beginning. */
 export interface Origin {

@@ -10,6 +10,9 @@ export type Outcome = Uint8Array;
 /** How MessagePack begins an array of one value, which is the outcome of a call that returned. */
 const ONE_RESULT = 0x91;
 
+/** How the error begins that a client gets for a result that cannot be encoded. */
+export const WAS_APPLIED = "it was applied, but ";
+
 /** Makes a call to a machine. An error keeps its plain fields, which only a model reads. */
 export function outcomeOf(call: () => unknown): Outcome {
   const applied = answerQuery({ query: call }, undefined);
@@ -37,6 +40,11 @@ export function decodeOutcome(outcome: Outcome): Applied {
 /** How two outcomes differ; undefined if they are equal. */
 export function mismatchOf(one: Outcome, other: Outcome): Mismatch | undefined {
   return equalBytes(one, other) ? undefined : compareOutcomes(decodeOutcome(one), decodeOutcome(other));
+}
+
+/** A command whose result cannot be encoded has succeeded, although its client gets an error. */
+export function hasThrown(outcome: Outcome): boolean {
+  return thrownIn(outcome)?.message.startsWith(WAS_APPLIED) === false;
 }
 
 /** An encoded command or query, shortened to one line. */

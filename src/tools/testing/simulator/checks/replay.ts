@@ -23,11 +23,11 @@ import type {
 import type { GradualTable } from "../../../../storage/store.ts";
 import { Pulse } from "../pulse.ts";
 import { withDeclarationsOf } from "../wrapped-declarations.ts";
+import { NO_CALLS } from "./no-calls.ts";
 import type { Origin } from "./origin.ts";
 import { mismatchOf, type Outcome, outcomeOf } from "./outcome.ts";
 import { chunksOf, type StateImage, snapshotOf } from "./state-image.ts";
 
-const NO_CALLS = { enter: () => {}, leave: () => {} };
 /** An empty backing table for a durable state that is never written back. */
 const NO_TABLE: GradualTable = {
   get: () => undefined,

@@ -4,8 +4,10 @@ import { type Entry, runAt, watchSteps } from "../../../../machine/command-clock
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
 import { type Declaration, declarationOf } from "../../../../machine/versions.ts";
 import type { Mismatch } from "../../difference.ts";
-import { describeInput, explainMismatch, mismatchOf, outcomeFrom } from "../checks/outcome.ts";
+import { KEEP_OUTCOME } from "../../replayed-outcome.ts";
+import { describeInput, explainMismatch, mismatchOf, type Outcome, outcomeFrom } from "../checks/outcome.ts";
 import { type LoggedCommand, Replay } from "../checks/replay.ts";
+import { checkSameSuccess } from "../checks/replayed.ts";
 import { checkRestores } from "../checks/restores.ts";
 import { compareImages, type StateImage } from "../checks/state-image.ts";
 import { Violation } from "../checks/violation.ts";
@@ -23,7 +25,7 @@ import { NO_STATE, type OldState, oldStatesOf } from "./old-states.ts";
  *                        │         │ restore
  *     new machine        2 ── 3 ── 4 ── migrate
  *
- * Results are not compared, since a deploy may change their shape, and their clients have had them from the old machine.
+ * A replayed command must succeed or throw as it did. Its result is not compared, since a deploy may change the shape.
  */
 
 /** How much later than the first a second peer starts. */
@@ -59,6 +61,8 @@ export interface Deploy extends SimulatedDeploy {
   readonly commands: readonly LoggedCommand[];
   /** The new machine's first entry. */
   readonly mark: Entry;
+  /** See `CheckedMachines`. */
+  readonly compareResults?: boolean | undefined;
 }
 
 /** The ways on which the new machine may take over. All lead to the same state. */
@@ -76,7 +80,8 @@ export interface Handovers {
  * @param checksRestores whether to restore the old snapshot in dozens of ways too, which is costly.
  * @throws Violation
  */
-export function checkDeploy({ old, next, commands, mark }: Deploy, checksRestores: boolean): Handovers {
+export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers {
+  const { old, next, commands, mark, compareResults = true } = deploy;
   // Otherwise the steps of a command would be crash points of the peer that applied last.
   watchSteps(() => {});
   const [from, to] = [declarationOf(old.createMachine()), declarationOf(next.createMachine())];
@@ -90,7 +95,7 @@ export function checkDeploy({ old, next, commands, mark }: Deploy, checksRestore
   const replays = refusalFrom(NO_STATE) === undefined;
   const comparison = new Comparison(next, to, afterStop);
   comparison.checkSecondPeer();
-  if (replays) for (const state of earlier) comparison.checkReplayFrom(state);
+  if (replays) for (const state of earlier) comparison.checkReplayFrom(state, compareResults);
   if (last !== NO_STATE) {
     checkFirstInvariant(next, afterStop);
     if (checksRestores && !to.isDurable) checkOldSnapshot(next, afterStop, earlier.at(-2) ?? last);
@@ -145,11 +150,16 @@ class Comparison {
     throw new Violation("equal state after a deploy", explainMismatch(headline, ["one", "the other"], mismatch, cause));
   }
 
-  /** @throws Violation unless a peer that starts from an earlier state, and replays the rest, gets the same state. */
-  checkReplayFrom(state: OldState): void {
+  /**
+   * @throws Violation unless a peer that starts from an earlier state, and replays the rest, gets the same state.
+   * @param comparesResults whether each command must also succeed or throw as it did.
+   */
+  checkReplayFrom(state: OldState, comparesResults: boolean): void {
     let evidence: string | undefined;
     const onReplayed = (logged: LoggedCommand, applied: Applied) => {
-      evidence ??= describeOtherResult(logged, applied);
+      const outcome = outcomeFrom(applied);
+      if (comparesResults) checkSameSuccess(logged, outcome, KEEP_OUTCOME);
+      evidence ??= describeOtherResult(logged, outcome);
     };
     const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed });
     if (mismatch === undefined) return;
@@ -191,8 +201,8 @@ class Comparison {
   }
 }
 
-function describeOtherResult({ command, context, outcome }: LoggedCommand, applied: Applied): string | undefined {
-  const mismatch = mismatchOf(outcome, outcomeFrom(applied));
+function describeOtherResult({ command, context, outcome }: LoggedCommand, replayed: Outcome): string | undefined {
+  const mismatch = mismatchOf(outcome, replayed);
   const call = `The command ${describeInput(command)} of entry ${context.index}`;
   return mismatch && `${call} ${mismatch.one} in the old machine, and ${mismatch.other} in the replay.`;
 }

@@ -138,7 +138,8 @@ export class DeployScenario implements Scenario {
 
   #check(mark: Entry, checksRestores: boolean): void {
     this.#mark = mark;
-    const deploy = { old: this.#old, next: this.#next, commands: this.#oldCommands, mark };
+    const { compareResults } = this.#options;
+    const deploy = { old: this.#old, next: this.#next, commands: this.#oldCommands, mark, compareResults };
     this.warnings = checkDeploy(deploy, checksRestores).warnings;
   }
 

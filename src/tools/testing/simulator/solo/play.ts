@@ -142,7 +142,8 @@ export class SoloRun {
     const { commands, warnings } = this.#phase.states;
     this.#commandsBeforeDeploy = this.#phase.counts.commands;
     const mark = { index, time: this.#clock.now };
-    const handovers = checkDeploy({ ...simulated, commands, mark }, this.#plan.length <= MAX_FINISHED);
+    const { compareResults, length } = this.#plan;
+    const handovers = checkDeploy({ ...simulated, commands, mark, compareResults }, length <= MAX_FINISHED);
     const { afterStop, afterKill = afterStop } = handovers;
     if (handovers.afterKill === undefined) this.#deploys.refused++;
     this.#deploys.started++;
