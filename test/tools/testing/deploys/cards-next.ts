@@ -121,6 +121,11 @@ export const BUGS = {
       return super.issue(owner, amount, context);
     }
   },
+  "a result in place of an error, also for old commands": class extends Next {
+    override spend(card: Card, amount: number, context: ApplyContext) {
+      return amount > card.balance ? { ok: false } : super.spend(card, amount, context);
+    }
+  },
   "a renamed command whose old name is gone": class extends Next {
     override apply(command: Command, context: ApplyContext) {
       if (command.op === "close") throw new RangeError("unknown op close");
@@ -242,7 +247,7 @@ export const CORRECT = {
   },
   "results and errors of another shape": class extends Next {
     override spend(card: Card, amount: number, context: ApplyContext) {
-      if (amount > card.balance) return { ok: false };
+      if (amount > card.balance) throw new Error("insufficient funds");
       return { ok: true, balance: super.spend(card, amount, context) };
     }
   },

@@ -3,6 +3,8 @@ import type * as cards from "./cards-next.ts";
 import type * as stock from "./stock-next.ts";
 
 const REPLAY = /^replaying the old commands .*gives another state/;
+const THROWS = /^the command .* \d+ throws when it is replayed/;
+const SUCCEEDS = /^the command .* no longer throws when it is replayed/;
 const PEERS_DIFFER = /^two peers differ after/;
 const RESTORE = /^the new machine cannot restore/;
 const MIGRATE = /^the new machine cannot migrate/;
@@ -14,9 +16,10 @@ const MISCOUNT = /free and \d+ held, but \w+ in the house/;
 const CARD_BUGS: Record<keyof typeof cards.BUGS, RegExp> = {
   "a fee that old commands pay too": REPLAY,
   "a fee that asks for the machine's version instead of the command's": REPLAY,
-  "a new limit that refuses old commands": REPLAY,
-  "a renamed command whose old name is gone": REPLAY,
-  "a card that now closes itself when it is empty": REPLAY,
+  "a new limit that refuses old commands": THROWS,
+  "a result in place of an error, also for old commands": SUCCEEDS,
+  "a renamed command whose old name is gone": THROWS,
+  "a card that now closes itself when it is empty": SUCCEEDS,
   "another random number that is drawn before the card's code": REPLAY,
   "a new counter that a replay fills and an old snapshot does not": REPLAY,
   "a new index that is not built from an old snapshot": REPLAY,
@@ -33,8 +36,8 @@ const CARD_BUGS: Record<keyof typeof cards.BUGS, RegExp> = {
 };
 
 const STOCK_BUGS: Record<keyof typeof stock.BUGS, RegExp> = {
-  "a new limit that refuses old commands": REPLAY,
-  "holds that now expire, also for old commands": REPLAY,
+  "a new limit that refuses old commands": THROWS,
+  "holds that now expire, also for old commands": THROWS,
   "old commands that write the new format before the migration": REPLAY,
   "old commands that write the new format, without a migration": REPLAY,
   "empty shelves that are now deleted, also by old commands": REPLAY,
