@@ -290,7 +290,7 @@ export class OwnPeers implements Backend, PeerBackend {
   }
 
   /** Starts the peers with another state machine, after the call `stopForDeploy`. */
-  async deploy(machine: MachineSpec): Promise<{ readonly isSameCode: boolean }> {
+  async deploy(machine: MachineSpec): Promise<{ readonly isSameCode: boolean; readonly checksReplay: boolean }> {
     const stored = await this.directory.stored();
     this.#checkRunning();
     const ids = this.peers.map(({ id }) => id);
