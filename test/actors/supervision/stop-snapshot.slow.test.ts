@@ -1,8 +1,10 @@
+import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Supervisor, type SupervisorOptions } from "../../../src/index.ts";
 import { balanceOf, deploy, kill, pay, walletOf } from "../../machine/fixtures/releases.ts";
 import { allFollow, allUp, othersOf, PATIENT, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
+import { SmallDisk, whyNoSmallDisk } from "../fixtures/small-disk.ts";
 
 // Version 2 of the wallet is refused if any command of version 1 is left to replay.
 
@@ -98,5 +100,20 @@ test.each([
   await cluster.propose(7);
   await cluster.stop();
   expect(warnings).toContainEqual(expect.stringMatching(warning));
+  expect(await (await startCluster({ ...options, snapshotEvery: 0 })).query(null)).toBe(7);
+});
+
+test.skipIf(whyNoSmallDisk() !== undefined)("a first snapshot is given up before it fills the disk", async () => {
+  const source = `export default class { total = 0; apply(n) { this.total += n; } query() { return this.total; }
+    snapshot() { return new Uint8Array(64 << 20); } restore() {} }`;
+  const directory = temporaryFolder();
+  new SmallDisk(directory, 48);
+  const options = { directory, machine: `data:text/javascript,${encodeURIComponent(source)}` };
+  const { cluster, warnings } = await watched(options);
+  await cluster.propose(7);
+  await cluster.stop();
+  const { bavail, bsize } = statfsSync(directory);
+  expect(bavail * bsize).toBeGreaterThan(4 << 20);
+  expect(warnings).toEqual([expect.stringMatching(/without its snapshot: .* MiB free/)]);
   expect(await (await startCluster({ ...options, snapshotEvery: 0 })).query(null)).toBe(7);
 });
