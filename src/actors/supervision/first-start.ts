@@ -1,4 +1,5 @@
 import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
+import { invariant } from "../../base/errors/errors.ts";
 import { returnAdvice } from "../../cluster/deploy/version-check.ts";
 import { salvageAdvice } from "../../cluster/directory/advice.ts";
 import { describeAbsences } from "../../cluster/directory/copies.ts";
@@ -130,14 +131,25 @@ export class FirstStart {
     const voters = this.#voters ?? this.#latestVoters();
     const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
     if (voters === undefined || isQuorum(voters, isPossible)) return;
+    this.#outcome.reject(fromErrorData(withWayBack(this.#refusal(voters), [...this.#migrated], voters)));
+  }
+
+  /**
+   * Why no majority of these voters can start. While a majority of their stores is intact, the reason is one that kept
+   * those from starting, since removing it loses nothing. The release's own fault comes first, as it affects them all.
+   */
+  #refusal(voters: readonly PeerId[]): ErrorData {
+    const all = [...this.#failed.values()];
     const reasons = [...this.#failed].flatMap(([peer, reason]) => (voters.includes(peer) ? [reason] : []));
-    const [reason] = [...reasons, ...this.#failed.values()];
-    const lost = failure(
-      "ERR_STORAGE_LOST",
-      `the voters are ${voters.join(", ")}, but most of them have no store here`,
-    );
-    const error = withLastResort(withAbsences(reason ?? lost, [...this.#failed.values()]));
-    this.#outcome.reject(fromErrorData(withWayBack(error, [...this.#migrated], voters)));
+    const isIntact = (peer: PeerId) => this.#peers.includes(peer) && !isLoss(this.#failed.get(peer));
+    if (isQuorum(voters, isIntact)) {
+      const other = reasons.find((reason) => !isLoss(reason));
+      invariant(other !== undefined, () => "a start has failed although a majority can start");
+      return reasons.find(({ code }) => code === "ERR_MACHINE_MODULE") ?? withAbsences(other, all);
+    }
+    const missing = `the voters are ${voters.join(", ")}, but most of them have no store here`;
+    const error = withAbsences([...reasons, ...all].find(isLoss) ?? failure("ERR_STORAGE_LOST", missing), all);
+    return withAdvice(error, salvageAdvice());
   }
 
   /**
@@ -199,16 +211,19 @@ function withAbsences(error: ErrorData, reasons: readonly ErrorData[]): ErrorDat
   return { ...error, message: `${describeAbsences(reasons)}. ${advice}` };
 }
 
-/** Adds the advice to salvage if lost or damaged stores may be why there is no majority. */
-function withLastResort(error: ErrorData): ErrorData {
-  const mayBeLost = ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIRECTORY_ABSENT"].includes(error.code);
-  return mayBeLost ? { ...error, message: `${error.message.replace(/\.$/, "")}. ${salvageAdvice()}` } : error;
+/** Whether a peer has failed because its store is lost, damaged or absent. */
+function isLoss(reason: ErrorData | undefined): boolean {
+  return ["ERR_STORAGE_LOST", "ERR_STORAGE_CORRUPT", "ERR_DIRECTORY_ABSENT"].includes(reason?.code ?? "");
 }
 
 /** Adds the way out if a minority has migrated: this release does not start, and the previous one refuses their states. */
 function withWayBack(error: ErrorData, migrated: readonly PeerId[], voters: readonly PeerId[]): ErrorData {
   if (migrated.length === 0 || !isQuorum(voters, (peer) => !migrated.includes(peer))) return error;
   const advice = `Remove the cause, and start this release again. ${returnAdvice(migrated, "the previous release")}`;
+  return withAdvice(error, advice);
+}
+
+function withAdvice(error: ErrorData, advice: string): ErrorData {
   return { ...error, message: `${error.message.replace(/\.$/, "")}. ${advice}` };
 }
 

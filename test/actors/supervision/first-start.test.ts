@@ -69,6 +69,23 @@ it("fails with the first death if there are no restarts, and says why", async ()
   expect(await raftError(start.settled)).toMatchObject({ code: REASON.code });
 });
 
+it.each<[ErrorData["code"][], string, boolean]>([
+  [["ERR_STORAGE_CORRUPT", "ERR_MACHINE_MODULE"], "ERR_MACHINE_MODULE", false],
+  [["ERR_DIRECTORY_ABSENT", "ERR_MACHINE_MODULE"], "ERR_MACHINE_MODULE", false],
+  [["ERR_STORAGE_FAILED", "ERR_MACHINE_MODULE"], "ERR_MACHINE_MODULE", false],
+  [["ERR_STORAGE_LOST", "ERR_MACHINE_THREW"], "ERR_MACHINE_THREW", false],
+  [["ERR_STORAGE_CORRUPT", "ERR_STORAGE_LOST"], "ERR_STORAGE_CORRUPT", true],
+])(
+  "if two of three peers fail with %j, the reason is %s, and a salvage is advised: %s",
+  async (codes, code, salvages) => {
+    const start = new FirstStart(["0", "1", "2"], RESTART);
+    for (const [at, code] of codes.entries())
+      start.take({ type: "given-up", peer: `${at}`, error: { ...REASON, code } });
+    const error = await raftError(start.settled);
+    expect([error.code, error.message.includes("--salvage")]).toEqual([code, salvages]);
+  },
+);
+
 it("leaves it to a leader once the members have changed, and fails only if the latest log's voters have no majority", async () => {
   const begin = (confirm: () => Promise<string[]>) => {
     const start = new FirstStart(["a", "b", "c", "d", "e"], false, confirm);
