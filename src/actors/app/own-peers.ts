@@ -289,15 +289,23 @@ export class OwnPeers implements Backend, PeerBackend {
     clearTimeout(timer);
   }
 
-  /** Starts the peers with another state machine, after the call `stopForDeploy`. */
-  async deploy(machine: MachineSpec): Promise<{ readonly isSameCode: boolean; readonly checksReplay: boolean }> {
+  /**
+   * Starts the peers with another state machine, after the call `stopForDeploy`.
+   * @param checksCode the option `checkReplay` of this start.
+   */
+  async deploy(
+    machine: MachineSpec,
+    checksCode = this.#options.checkReplay,
+  ): Promise<{ readonly isSameCode: boolean; readonly checksReplay: boolean }> {
     const stored = await this.directory.stored();
     this.#checkRunning();
     const ids = this.peers.map(({ id }) => id);
     const gates = createGates();
     this.#endExitGuard();
     this.#endExitGuard = guardExit(new Int32Array(gates));
-    return this.thread.call("deploy", { machine, members: recordedMembers(stored, ids), gates });
+    // As in `parseOptions`: the peers of a temporary directory keep no results to compare a replay with.
+    const checkReplay = checksCode && this.directory.temporary ? undefined : checksCode;
+    return this.thread.call("deploy", { machine, checkReplay, members: recordedMembers(stored, ids), gates });
   }
 
   feedRelay(feed: MessagePort, beforeStop?: () => Promise<boolean>): void {

@@ -155,17 +155,23 @@ export class Supervisor extends BaseEngine implements Engine {
     }
     const directory = await openCluster({ ...parsed, peers, prepare });
     const supervisor = await Supervisor.#create(parsed, directory);
+    await supervisor.#backend.client.eventLog.duringStart(() => supervisor.#startPeers());
+    return supervisor;
+  }
+
+  /** If it rejects, the supervisor has stopped. */
+  async #startPeers(): Promise<void> {
+    const backend = this.#backend;
     try {
-      await awaitRestoredLog(supervisor.#backend.thread.call("start"), supervisor.#backend, parsed);
-      supervisor.machineVersion = await supervisor.#backend.thread.call("machineVersion");
-      supervisor.#backend.throwIfEnded();
+      await awaitRestoredLog(backend.thread.call("start"), backend, this.#options);
+      this.machineVersion = await backend.thread.call("machineVersion");
+      backend.throwIfEnded();
     } catch (error) {
-      const cause = supervisor.stopReason?.cause;
-      directory.isRefused = true;
-      await supervisor.stop();
+      const cause = this.stopReason?.cause;
+      backend.directory.isRefused = true;
+      await this.stop();
       throw isMismatch(cause) ? cause : error;
     }
-    return supervisor;
   }
 
   /** @internal The path of a peer's folder. @throws RaftError `ERR_DIRECTORY_ABSENT` */
@@ -200,8 +206,8 @@ export class Supervisor extends BaseEngine implements Engine {
       client: backend.client,
       parse: (machine: unknown) => parseOptions({ machine }).machine,
       stopPeers: (kill: boolean) => backend.thread.call("stopForDeploy", kill),
-      async startPeers(machine: MachineSpec) {
-        const deployed = await backend.deploy(machine);
+      async startPeers(machine: MachineSpec, checkReplay: boolean | undefined) {
+        const deployed = await backend.deploy(machine, checkReplay);
         supervisor.#options = { ...supervisor.#options, machine };
         supervisor.machineVersion = await backend.thread.call("machineVersion");
         return deployed;

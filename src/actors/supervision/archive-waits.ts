@@ -43,9 +43,10 @@ export class ArchiveWaits {
   /**
    * Uploads the peers' snapshots of the entry at `index` as a base, and waits while that progresses. If an attempt fails or the
    * operation times out, it only warns: the snapshots are on disk, and the upload is retried.
+   * @param isForStop whether the wait counts towards `Archiver.stopPatienceMs`, and ends with it.
    * @throws RaftError `ERR_ABORTED` or `ERR_STOPPED`.
    */
-  async sendSnapshot(operation: Operation, index: number): Promise<void> {
+  async sendSnapshot(operation: Operation, index: number, isForStop = false): Promise<void> {
     const { archiver } = this;
     // An earlier outage may be over.
     const earlier = archiver.lastFailure;
@@ -53,9 +54,12 @@ export class ArchiveWaits {
       if (archiver.requestState(index)) return undefined;
       const failure = archiver.lastFailure;
       if (failure !== undefined && failure !== earlier) throw failure;
+      if (isForStop && archiver.stopPatienceMs() <= 0) throw new RaftError("ERR_TIMEOUT", "its upload has stalled");
       return "the upload of a base";
     };
     try {
+      // The base may use up the stop's patience, so the rest of the log must not wait for it.
+      if (isForStop) archiver.hurry();
       await operation.until(attempt, () => archiver.status.bytes);
     } catch (error) {
       const cause = error as RaftError;

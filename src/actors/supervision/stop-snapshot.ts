@@ -1,37 +1,15 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import { stopWarning } from "../../cluster/deploy/stop-warning.ts";
 import type { EventData } from "../../cluster/monitoring/cluster-event.ts";
 import type { Settings } from "../../cluster/options/settings.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isQuorum } from "../../raft/quorum.ts";
 import { type SnapshottedCluster, snapshotCluster } from "./cluster-snapshot.ts";
-import { MAY_BE_REPEATED, type Operation, stallMsOf } from "./operation.ts";
-
-// A clean stop leaves a user's state machine nothing to replay, so that the next start may run other code.
+import { type Operation, stallMsOf } from "./operation.ts";
 
 /** The wait without progress outlasts this many election timeouts. */
 const STALL_ELECTIONS = 10;
 /** It also has this much room for a slow disk, and for the watchdog to name a call that hangs. */
 const SLACK_MS = 3_000;
-
-/** What decides whether a cluster with a user's state machine takes a snapshot when it stops. */
-export interface StopFacts {
-  readonly snapshotEvery: number;
-  /** Whether the stop removes the directory. */
-  readonly isTemporary: boolean;
-  /** Whether an attached release could not take over without the snapshot. */
-  readonly isDemanded: boolean;
-  /** Whether this run has accepted a command, or has found commands of its own version to replay. */
-  readonly hasOwnCommands: boolean;
-  /** Whether the stores had neither a state nor a command at the start. */
-  readonly wasEmpty: boolean;
-}
-
-/** A release that has accepted no command takes no snapshot, since the previous release would refuse that. */
-export function takesStopSnapshot(facts: StopFacts): boolean {
-  if (facts.isDemanded) return facts.hasOwnCommands || !facts.wasEmpty;
-  return facts.hasOwnCommands && facts.snapshotEvery > 0 && !facts.isTemporary;
-}
 
 /** How long the snapshot is awaited without progress. A call of the state machine shows none until it returns. */
 export function stopStallMs({ stuckMs, electionMs }: Pick<Settings, "stuckMs" | "electionMs">): number {
@@ -39,13 +17,8 @@ export function stopStallMs({ stuckMs, electionMs }: Pick<Settings, "stuckMs" | 
   return Math.max(stuckMs, STALL_ELECTIONS * electionMs[1]) + SLACK_MS;
 }
 
-/** The warning of a stop whose snapshot has failed. */
-export function stoppedWithoutSnapshot(cause: RaftError): RaftError {
-  return new RaftError(cause.code, stopWarning(cause.message.replace(MAY_BE_REPEATED, "")), { cause });
-}
-
 /** What a {@link StopSnapshot} needs of a cluster, on threads or simulated. */
-export interface StoppingCluster extends SnapshottedCluster {
+export interface LinkedCluster extends SnapshottedCluster {
   readonly voters: () => readonly PeerId[];
   /** Whether the injected faults let messages through from one peer to another. */
   readonly reaches: (from: PeerId, to: PeerId) => boolean;
@@ -53,11 +26,11 @@ export interface StoppingCluster extends SnapshottedCluster {
 
 /** Takes a snapshot on the members that are up or starting, and can reach a leader. No other peer is awaited. */
 export class StopSnapshot {
-  readonly #cluster: StoppingCluster;
+  readonly #cluster: LinkedCluster;
   /** The peers that have failed meanwhile, each with the reason. A restart would probably fail in the same way. */
   readonly #failed = new Map<PeerId, string>();
 
-  constructor(cluster: StoppingCluster) {
+  constructor(cluster: LinkedCluster) {
     this.#cluster = cluster;
   }
 

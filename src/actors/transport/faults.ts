@@ -208,6 +208,12 @@ export class FaultTable {
     return link === undefined ? all : { ...all, ...link };
   }
 
+  /** Whether any message can get from one peer to another. */
+  reaches(from: PeerId, to: PeerId): boolean {
+    const rule = this.rule(from, to);
+    return !rule?.blocked && rule?.drop !== 1;
+  }
+
   /** The rule that applies between a client and a peer, in both directions. Undefined if there is none. */
   clientRule(name: string, peer: PeerId): CheckedRule | undefined {
     const reach = this.#clients.get(name);

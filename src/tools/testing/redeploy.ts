@@ -11,19 +11,24 @@ export interface RedeployOptions {
    * must replay the commands since their last one. Default false: they stop as at `Supervisor.stop`.
    */
   readonly kill?: boolean | undefined;
+  /**
+   * The option `checkReplay` of a start, for this deploy alone. With false, other code of the same `version` may replay
+   * the old commands. Default: as the cluster was started.
+   */
+  readonly checkReplay?: boolean | undefined;
 }
 
-const REDEPLOY = strictOptions<RedeployOptions>("redeploy: ", { kill: BOOLEAN });
+const REDEPLOY = strictOptions<RedeployOptions>("redeploy: ", { kill: BOOLEAN, checkReplay: BOOLEAN });
 
 /** What a deploy needs of a cluster, on threads or simulated. */
 export interface DeployTarget<Spec extends { readonly module?: string | undefined }> {
-  readonly client: Pick<Client, "suspend" | "resume" | "isStopped">;
+  readonly client: Pick<Client, "suspend" | "resume" | "isStopped" | "eventLog">;
   /** Validates a value of the option `machine`. @throws RaftError `ERR_INVALID_OPTION` */
   parse(machine: unknown): Spec;
   /** Stops the peers that are running. Resolves once the client has published their events. */
   stopPeers(kill: boolean): Promise<void>;
   /** Loads the state machine, and starts all peers. If it rejects, they are down, and their events are published. */
-  startPeers(machine: Spec): Promise<Deployed>;
+  startPeers(machine: Spec, checkReplay: boolean | undefined): Promise<Deployed>;
 }
 
 /** Creates a test cluster's `redeploy`, but for its result. */
@@ -51,7 +56,7 @@ export function redeployer<Spec extends { readonly module?: string | undefined }
       await target.stopPeers(options.kill === true);
       await watch.duringStart(() => {
         checkRunning();
-        return target.startPeers(spec);
+        return client.eventLog.duringStart(() => target.startPeers(spec, options.checkReplay));
       });
     } finally {
       client.resume(reason, spec);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Intake } from "../../../src/actors/shared/intake.ts";
-import { type StopFacts, stopStallMs, takesStopSnapshot } from "../../../src/actors/supervision/stop-snapshot.ts";
+import { stopStallMs } from "../../../src/actors/supervision/stop-snapshot.ts";
+import { type StopFacts, takesStopSnapshot } from "../../../src/cluster/deploy/stop-rules.ts";
 import { pack } from "../../../src/machine/codec.ts";
 import { packOpenSession } from "../../../src/machine/sessions.ts";
 import { hasCommand } from "../../../src/machine/versions.ts";

@@ -110,3 +110,12 @@ test("archived() still notices a takeover", async () => {
   expect(await world.finish("archived()", world.archived(run))).toBe(false);
   expect(run.conflict?.code).toBe("ERR_ARCHIVE_MISMATCH");
 });
+
+test("a stop that has waited for a base waits only the rest of its four seconds", async () => {
+  const { world, run, archiver } = await begin();
+  OUTAGES.unreachable(world, run);
+  world.write(run);
+  expect(archiver.stopPatienceMs()).toBe(4_000);
+  await world.pass(3_000);
+  expect(await durationOf(world, world.stop(run))).toBeLessThan(1_500);
+});

@@ -91,6 +91,8 @@ export class Archiver {
   #caughtUpAt: number;
   /** How much longer the start may wait for the archive. */
   #patienceMs: number;
+  /** When a stop gives up, unless more than `bytes` have been uploaded by then. */
+  #stopLimit: { readonly bytes: number; readonly deadline: number } | undefined;
   /** Whether it has written nothing, since it is read-only. */
   #isStandingBy: boolean;
   /** What it has found while standing by. The log gets no command in that time, so it looks once. */
@@ -249,13 +251,24 @@ export class Archiver {
     return this.#isUnchanged || this.#upkeep.requestState(index);
   }
 
+  /**
+   * How much longer a stop may wait for the archive. Its waits share one limit, which begins at the first call, and again
+   * at each call that finds more uploaded.
+   */
+  stopPatienceMs(): number {
+    const [now, { bytes }] = [this.#clock.now(), this.status];
+    if (this.#stopLimit?.bytes !== bytes) this.#stopLimit = { bytes, deadline: now + PATIENCE_MS };
+    return Math.max(0, this.#stopLimit.deadline - now);
+  }
+
   /** Ends all requests, after it has tried for a few seconds to send the rest. It never rejects. */
   async stop(sendsRest: boolean): Promise<void> {
-    const deadline = this.#clock.now() + PATIENCE_MS;
+    const patienceMs = this.stopPatienceMs();
+    const deadline = this.#clock.now() + patienceMs;
     // Until a leader has committed, it is unknown what an earlier run has left.
     const hasWork = this.#options.log.committed === 0 || this.#lacksRequired || this.#upkeep.needsBase;
     const waits = sendsRest && hasWork && !this.#hasEnded && !this.#isUnchanged;
-    if (waits && !(await this.#within(PATIENCE_MS, (signal) => this.archived(signal))) && !this.#hasEnded) {
+    if (waits && !(await this.#within(patienceMs, (signal) => this.archived(signal))) && !this.#hasEnded) {
       const cause = this.lastFailure;
       const problem = `the last commands are not in the archive ${this.#files.url} after ${PATIENCE_MS} ms`;
       const message = `${problem}${cause ? `: ${cause.message}` : ""}. Keep this directory; its next start sends them`;

@@ -1,14 +1,9 @@
 import { statusReport } from "../../../actors/peer/status-report.ts";
 import { createStatusTable, StatusTable } from "../../../actors/shared/status-table.ts";
-import { SNAPSHOTTING } from "../../../actors/supervision/cluster-snapshot.ts";
+import { type StoppingCluster, stopCluster } from "../../../actors/supervision/deploy-sequence.ts";
 import { Operation, stallMsOf } from "../../../actors/supervision/operation.ts";
-import {
-  type StoppingCluster,
-  StopSnapshot,
-  stoppedWithoutSnapshot,
-} from "../../../actors/supervision/stop-snapshot.ts";
 import { firstRoster } from "../../../actors/transport/roster.ts";
-import { RaftError } from "../../../base/errors/errors.ts";
+import { RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { findPeer } from "../../../cluster/client/client.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { Scheduler } from "./objects/scheduler.ts";
@@ -23,34 +18,28 @@ const POLL_MS = 20;
  * @throws Violation
  */
 export async function stopCleanly(world: World): Promise<RaftError | undefined> {
-  const warning = world.tenure.closeIntake(world.plan.snapshotEvery) ? await takeSnapshots(world) : undefined;
-  for (const peer of world.peers) peer.writeBack();
-  world.stopPeers();
+  let warning: RaftError | undefined;
+  await stopCluster(stoppingCluster(new Scheduler(world), (given) => (warning = given)));
   return warning;
 }
 
-async function takeSnapshots(world: World): Promise<RaftError | undefined> {
-  const scheduler = new Scheduler(world);
+/** Runs the world until a procedure is over. */
+async function operate(scheduler: Scheduler, name: string, procedure: (operation: Operation) => Promise<void>) {
   const clock = scheduler.clock((event) => {
     event();
     scheduler.wake();
   });
-  const operation = new Operation(SNAPSHOTTING, {}, stallMsOf(world.plan.electionMs), clock);
-  for (const { position } of world.peers) world.deliver(position, { kind: "wake" });
   let isOver = false;
-  const taken = new StopSnapshot(stoppingCluster(scheduler))
-    .run(operation)
-    .then(() => undefined, stoppedWithoutSnapshot)
-    .finally(() => {
-      isOver = true;
-    });
+  const done = procedure(new Operation(name, {}, stallMsOf(scheduler.world.plan.electionMs), clock)).finally(() => {
+    isOver = true;
+  });
   scheduler.wake();
   await scheduler.run(Number.POSITIVE_INFINITY, () => isOver);
-  return taken;
+  return done;
 }
 
 /** The world as a supervisor would see it. A paused peer counts as up, since that fault stands for a hang. */
-function stoppingCluster(scheduler: Scheduler): StoppingCluster {
+function stoppingCluster(scheduler: Scheduler, warn: Warn): StoppingCluster {
   const { world } = scheduler;
   const peerOf = (id: PeerId) => findPeer(world.peers, id);
   const roster = firstRoster(world.peers.map(({ id }) => id));
@@ -76,6 +65,16 @@ function stoppingCluster(scheduler: Scheduler): StoppingCluster {
     },
     snapshot: (id) => requestSnapshot(scheduler, id),
     progressOf: (id) => status(id).lastIndex + status(id).lastApplied,
+    closeIntake: () => world.tenure.closeIntake(world.plan.snapshotEvery),
+    prepare: () => {
+      for (const { position } of world.peers) world.deliver(position, { kind: "wake" });
+    },
+    operate: (name, procedure) => operate(scheduler, name, procedure),
+    warn,
+    endPeers: () => {
+      for (const peer of world.peers) peer.writeBack();
+      world.stopPeers();
+    },
   };
 }
 

@@ -1,8 +1,8 @@
 import { SNAPSHOTTING, type SnapshottedCluster } from "../../../actors/supervision/cluster-snapshot.ts";
+import { type StoppingCluster, startCluster, stopCluster } from "../../../actors/supervision/deploy-sequence.ts";
 import { FirstStart } from "../../../actors/supervision/first-start.ts";
 import type { Leadership } from "../../../actors/supervision/leadership.ts";
 import type { Operation } from "../../../actors/supervision/operation.ts";
-import { StopSnapshot, stoppedWithoutSnapshot } from "../../../actors/supervision/stop-snapshot.ts";
 import { RaftError, type Warn } from "../../../base/errors/errors.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
@@ -30,14 +30,14 @@ interface Environment {
   /** Ends the procedures that are running. */
   readonly endOperations: (reason: RaftError) => void;
   /** See `World.deploy`. */
-  readonly deploy: (choice: MachineChoice, createMachine: () => AnyStateMachine) => void;
+  readonly deploy: (choice: MachineChoice, createMachine: () => AnyStateMachine, checkReplay?: boolean) => void;
 }
 
-/** Stops all peers of a simulated cluster and starts them with another machine, as the supervisor's thread does. */
+/** Runs `stopCluster` and `startCluster` on a simulated cluster. Each is one operation, so that time keeps moving. */
 export class Deploys {
   readonly #environment: Environment;
   /** The procedure that follows the peers' events, if any. */
-  #listener: StopSnapshot | FirstStart | undefined;
+  #listener: Pick<FirstStart, "take"> | undefined;
   #isStopping = false;
 
   constructor(environment: Environment) {
@@ -56,47 +56,65 @@ export class Deploys {
 
   /** See `DeployTarget.stopPeers`. */
   async stopPeers(kill: boolean): Promise<void> {
-    const { world, leadership, reaches, operate, endOperations } = this.#environment;
+    const { world, operate, endOperations } = this.#environment;
     if (world.tenure.isOver) return;
     this.#isStopping = true;
     endOperations(stoppedForDeploy("unknown"));
-    await operate(SNAPSHOTTING, async (operation) => {
-      if (!kill) {
-        await this.#takeSnapshots(operation);
-        await leadership.catchUpFollowers();
-        await leadership.awaitApplied(reaches);
-      }
-      await this.#endPeers(kill);
-    });
+    await operate(SNAPSHOTTING, (operation) => stopCluster(this.#stopping(operation), kill));
   }
 
   /** See `DeployTarget.startPeers`. */
-  async startPeers(choice: MachineChoice): Promise<void> {
-    const { time, operate, deploy } = this.#environment;
+  async startPeers(choice: MachineChoice, checkReplay: boolean | undefined): Promise<void> {
+    const { settings, time, peers, snapshotted, operate, deploy } = this.#environment;
     const createMachine = await time.standStill(() => loadChoice(choice));
-    await operate("the start", async (operation) => {
-      deploy(choice, createMachine);
-      try {
-        await this.#awaitStart(operation);
-        await this.#tellAll();
-      } catch (error) {
-        await this.#endPeers(true);
-        throw error;
-      }
+    await operate("the deploy", async (operation) => {
+      deploy(choice, createMachine, checkReplay);
+      const start = new FirstStart(settings.peers, settings.restart);
+      this.#listener = start;
+      const starting = new Set(peers.keys());
+      await startCluster({
+        ids: () => settings.peers,
+        startPeers: () => {
+          for (const [id, peer] of peers) {
+            const onSettled = () => starting.delete(id);
+            peer.startDeployed().then(onSettled, onSettled);
+          }
+          return start.settled;
+        },
+        isAwaited: (id) => starting.has(id) && !this.#isCutOff(id),
+        progressOf: snapshotted.progressOf,
+        operate: (_name, procedure) => procedure(operation),
+        abort: () => this.#endPeers(true),
+      });
+      await this.#tellAll();
     });
   }
 
-  async #takeSnapshots(operation: Operation): Promise<void> {
-    const { settings, world, snapshotted, reaches, endQuiescence, warn } = this.#environment;
-    if (!world.tenure.closeIntake(settings.snapshotEvery)) return;
-    endQuiescence();
-    const snapshot = new StopSnapshot({ ...snapshotted, voters: () => settings.peers, reaches });
-    this.#listener = snapshot;
-    await snapshot.run(operation).catch((cause: RaftError) => {
-      // The cluster itself has ended.
-      if (cause.code === "ERR_STOPPED") throw cause;
-      warn(stoppedWithoutSnapshot(cause));
-    });
+  #stopping(operation: Operation): StoppingCluster {
+    const { settings, world, snapshotted, leadership, reaches, endQuiescence, warn } = this.#environment;
+    return {
+      ...snapshotted,
+      voters: () => settings.peers,
+      reaches,
+      closeIntake: () => world.tenure.closeIntake(settings.snapshotEvery),
+      prepare: (snapshot) => {
+        endQuiescence();
+        this.#listener = snapshot;
+      },
+      operate: (_name, procedure) => procedure(operation),
+      warn: (warning) => {
+        // The cluster itself may have ended.
+        operation.check();
+        warn(warning);
+      },
+      endPeers: async (kill) => {
+        if (!kill) {
+          await leadership.catchUpFollowers();
+          await leadership.awaitApplied(reaches);
+        }
+        await this.#endPeers(kill);
+      },
+    };
   }
 
   async #endPeers(kill: boolean): Promise<void> {
@@ -106,30 +124,6 @@ export class Deploys {
     world.stopPeers();
     this.#isStopping = false;
     await this.#tellAll();
-  }
-
-  /** Starts all peers. Waits for a majority, and then for those that can follow. @throws the error of a failed start. */
-  async #awaitStart(operation: Operation): Promise<void> {
-    const { settings, peers, snapshotted } = this.#environment;
-    const start = new FirstStart(settings.peers, settings.restart);
-    this.#listener = start;
-    let hasMajority = false;
-    start.settled.then(
-      () => (hasMajority = true),
-      (error: RaftError) => operation.end(error),
-    );
-    const starting = new Set(peers.keys());
-    for (const [id, peer] of peers) {
-      const onSettled = () => starting.delete(id);
-      peer.startDeployed().then(onSettled, onSettled);
-    }
-    const progress = () => settings.peers.reduce((sum, id) => sum + snapshotted.progressOf(id), 0);
-    await operation.until(() => (hasMajority ? undefined : "a majority of the peers to migrate"), progress);
-    await operation
-      .until(() => [...starting].find((id) => !this.#isCutOff(id)), progress)
-      .catch((error: RaftError) => {
-        if (error.code !== "ERR_TIMEOUT") throw error;
-      });
   }
 
   /** Whether a peer's migration waits for a leader that it cannot reach. */

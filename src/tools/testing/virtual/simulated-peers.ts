@@ -194,24 +194,28 @@ export class SimulatedPeers implements Backend, PeerBackend {
       leadership: this.#leadership,
       snapshotted: this.#snapshotted,
       warn: this.client.warn,
-      reaches: (from, to) => !this.isBlocked(from, to),
+      reaches: (from, to) => this.#faults.reaches(from, to),
       endQuiescence: () => this.#endQuiescence(),
       operate: (name, procedure) => this.#operate(name, {}, procedure),
       endOperations: (reason) => {
         for (const operation of this.#operations) operation.end(reason);
       },
-      deploy: (spec, create) => {
+      deploy: (spec, create, checkReplay) => {
         this.#isCustom ||= spec.module !== undefined;
         this.#asMachine(() => {
           const repeatsResults = isSameCode(world.tenure.release.createMachine(), create());
-          world.deploy({ ...this.#releaseOf(spec, create), repeatsResults });
+          world.deploy({ ...this.#releaseOf(spec, create, checkReplay), repeatsResults });
         });
       },
     });
   }
 
-  #releaseOf(spec: MachineSpec, createMachine: () => AnyStateMachine): Release {
-    const { compareResults, checkReplay: checksCode } = this.#settings;
+  #releaseOf(
+    spec: MachineSpec,
+    createMachine: () => AnyStateMachine,
+    checksCode = this.#settings.checkReplay,
+  ): Release {
+    const { compareResults } = this.#settings;
     const kinds = () => kindsOf(spec, createMachine());
     return { createMachine, compareResults, checksCode, kinds, warn: (warning) => this.client.warn(warning) };
   }

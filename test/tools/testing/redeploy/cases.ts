@@ -79,6 +79,22 @@ export function redeploys(
       await deposit(cluster, 10);
       await cluster.redeploy(wallet({ fee: 1 }));
       expect(await totalOf(cluster)).toBe(9);
+      await depositOnAll(cluster, 10);
+      const checked = cluster.redeploy(wallet({ fee: 2 }), { checkReplay: true });
+      await expect(checked).rejects.toMatchObject(refusal(/checkReplay/));
+    });
+
+    it("checkReplay holds for one deploy, and only the error tells of a refusal", async () => {
+      const lines: string[] = [];
+      const log = (line: string) => void lines.push(line);
+      const logger = { debug() {}, info() {}, warn: log, error: log };
+      await using cluster = await start({ machine: wallet(), logger });
+      await depositOnAll(cluster, 10);
+      await cluster.redeploy(wallet({ fee: 1 }), { ...KILL, checkReplay: false });
+      expect(await totalOf(cluster)).toBe(9);
+      await depositOnAll(cluster, 10);
+      await expect(cluster.redeploy(wallet({ fee: 2 }), KILL)).rejects.toMatchObject(refusal(/checkReplay/));
+      expect(lines.filter((line) => line.includes("checkReplay"))).toEqual([]);
     });
 
     it("compareResults: false does not relax them", async () => {
@@ -247,6 +263,18 @@ export function redeploys(
       expect((await cluster.wait(index, 2))?.count).toBe(2);
       await cluster.connect("p3");
       expect(await cluster.peer("p3").query("total", { ...PATIENT, consistency: "local", minIndex: index })).toBe(505);
+    });
+
+    it("a stop does not wait for a follower whose messages are all dropped", async () => {
+      const warnings: string[] = [];
+      const logger = { debug() {}, info() {}, warn: (line: string) => void warnings.push(line), error() {} };
+      await using cluster = await start({ machine: wallet(), logger });
+      const leader = await cluster.checkOneLeader();
+      const follower = leader.id === "p1" ? "p2" : "p1";
+      for (const { id } of cluster.peers) if (id !== follower) await cluster.faults.link(id, follower, { drop: 1 });
+      await deposit(cluster, 10);
+      await cluster.redeploy(wallet());
+      expect(warnings.filter((line) => line.includes("snapshot"))).toEqual([]);
     });
 
     it("the longest log does not keep the others from an election, if its peer is cut off", async () => {
