@@ -13,7 +13,8 @@ import { delay } from "../../timers.ts";
 import { checkCommand, checkQuery } from "../kv/map/arguments.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import { type ClusterEvents, EventFeed, type EventsOptions } from "../monitoring/event-feed.ts";
-import { type Logger, logEvent, logReport, warningsTo } from "../monitoring/logger.ts";
+import { EventLog } from "../monitoring/event-log.ts";
+import { type Logger, logReport, warningsTo } from "../monitoring/logger.ts";
 import type { AppMetricSources } from "../monitoring/metrics.ts";
 import { Alarm, type AlarmOptions } from "./alarm.ts";
 import { ArchiveHold } from "./archive-hold.ts";
@@ -116,6 +117,7 @@ export class Client implements SessionHost {
   readonly #alarms = new Set<Alarm>();
   readonly #backend: Backend;
   #isForMap: boolean;
+  readonly eventLog: EventLog;
   readonly #logger: Logger | undefined;
   readonly #closed = Promise.withResolvers<RaftError | undefined>();
   #stopped: Promise<void> | undefined;
@@ -138,6 +140,7 @@ export class Client implements SessionHost {
     this.#backend = backend;
     this.#isForMap = isMap(options.machine);
     this.#logger = options.logger;
+    this.eventLog = new EventLog(options.logger);
   }
 
   /** Whether it has begun to stop. */
@@ -295,7 +298,7 @@ export class Client implements SessionHost {
     if (event.type === "crash" || event.type === "down") this.proposer.endChannel(event.peer);
     if (event.type === "wedged" && event.error !== undefined) this.proposer.onWedged(event.peer, event.error);
     this.feed.push(event);
-    if (this.#logger !== undefined) logEvent(this.#logger, event);
+    this.eventLog.take(event);
   }
 
   /** Ends the present calls, watches and alarms as a stop does. Later calls are not sent, and wait for {@link resume}. */

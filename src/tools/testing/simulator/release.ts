@@ -1,8 +1,8 @@
 import { Intake } from "../../../actors/shared/intake.ts";
-import { takesStopSnapshot } from "../../../actors/supervision/stop-snapshot.ts";
 import { invariant, RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { processWarning } from "../../../base/errors/process-warning.ts";
 import { admitKinds } from "../../../cluster/deploy/kind-check.ts";
+import { takesStopSnapshot } from "../../../cluster/deploy/stop-rules.ts";
 import { scanVersions } from "../../../cluster/deploy/stored-versions.ts";
 import { VersionAdmission } from "../../../cluster/deploy/version-admission.ts";
 import { codeOf } from "../../../machine/code-hash.ts";
