@@ -35,7 +35,7 @@ server.listen(Number(process.env["PORT"] ?? 3000), "127.0.0.1", () => {
 });
 
 const stopping = new AbortController();
-for (const name of ["SIGINT", "SIGTERM"]) process.once(name, () => stopping.abort());
+for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => stopping.abort());
 await runAuctions(supervisor, async ({ to, text }) => console.log(`to ${to}: ${text}`), stopping.signal);
 server.close();
 await supervisor.stop();

@@ -25,5 +25,5 @@ server.get("/metrics", async () => toPrometheus(await supervisor.metrics()));
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });
 const stop = () => Promise.race([server.close(), sleep(3_000)]).then(() => supervisor.stop());
-process.once("SIGINT", stop).once("SIGTERM", stop);
+process.on("SIGINT", stop).on("SIGTERM", stop);
 process.exit((await supervisor.closed()) ? 1 : 0);

@@ -34,5 +34,5 @@ server.all("/ops*", (request, reply) => {
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });
 const stop = () => server.close().then(() => app.stop());
-process.once("SIGINT", stop).once("SIGTERM", stop);
+process.on("SIGINT", stop).on("SIGTERM", stop);
 process.exit((await app.closed()) ? 1 : 0);

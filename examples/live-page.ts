@@ -5,4 +5,4 @@ import { openPage } from "flotilla/page";
 const supervisor = await Supervisor.start({ peers: 5 });
 const page = await openPage(supervisor); // or openPage(supervisor, { port: 8080 })
 console.log(`the cluster is at ${page.url}`);
-process.once("SIGINT", () => supervisor.stop());
+process.on("SIGINT", () => supervisor.stop());

@@ -16,7 +16,7 @@ server.listen(Number(process.argv[2] ?? 9464), "127.0.0.1", () => {
   console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}/metrics`);
 });
 
-process.once("SIGTERM", async () => {
+process.on("SIGTERM", async () => {
   server.close();
   server.closeAllConnections();
   await supervisor.stop();

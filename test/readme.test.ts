@@ -271,3 +271,12 @@ test("bench/README.md names every file in its folder, and no other script", asyn
   const files = entries.filter((entry) => entry.isFile() && !entry.name.startsWith(".")).map(({ name }) => name);
   expect(new Set([...named, "README.md"])).toEqual(new Set(files));
 });
+
+// A signal often arrives twice, and without a listener the second one ends the process in the middle of its stop.
+test("no example or page listens for a signal only once", async () => {
+  const programs = MODULES.filter((path) => /^\/examples\/.*\.[cm]?[jt]s$/.test(path)).map((path) => path.slice(1));
+  const pages = PAGES.filter((page) => page !== "CHANGELOG.md");
+  for (const path of [...programs, ...pages]) {
+    expect(await read(path), path).not.toMatch(/process\s*\.once\(|\bonce\((process\b|["'`]SIG)/);
+  }
+});

@@ -56,6 +56,6 @@ server.all("/ops*", (request, reply) => {
 
 await server.listen({ port: Number(PORT), host: "127.0.0.1" });
 const stop = () => server.close().then(() => app.stop());
-process.once("SIGINT", stop).once("SIGTERM", stop);
+process.on("SIGINT", stop).on("SIGTERM", stop);
 // The app also ends if it cannot go on, as when another machine has taken its archive over.
 process.exit((await app.closed()) ? 1 : 0);

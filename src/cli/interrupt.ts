@@ -1,7 +1,11 @@
+import { setTimeout } from "../timers.ts";
 import { stderr, stdoutFailed } from "./output.ts";
 
 /** The signals with which terminals and service managers stop a program, and the exit codes that shells expect. */
 const INTERRUPTS = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
+
+/** One signal can arrive twice, as from the terminal and from npm. Within this many milliseconds, the two count as one. */
+const DUPLICATE_MS = 500;
 
 /** Signals a command to stop early: the user interrupted it, or its stdout cannot be written. */
 export interface Interrupt {
@@ -24,7 +28,10 @@ export function listenForInterrupt(handles = (_signal: string) => false): Interr
       exitCode = code;
       if (handles(signal)) return;
       // A user who repeats a signal does not want to wait for the cleanup. A closing terminal may send SIGHUP twice.
-      if (signal !== "SIGHUP") process.off(signal, stop);
+      if (signal !== "SIGHUP") {
+        ignoreDuplicate(signal);
+        process.off(signal, stop);
+      }
       controller.abort();
     };
     process.on(signal, stop);
@@ -42,6 +49,13 @@ export function listenForInterrupt(handles = (_signal: string) => false): Interr
       stdoutFailed.removeEventListener("abort", abort);
     },
   };
+}
+
+/** Keeps the default action of a signal from ending the process, even if the command has finished meanwhile. */
+function ignoreDuplicate(signal: string): void {
+  const ignore = () => {};
+  process.on(signal, ignore);
+  setTimeout(() => process.off(signal, ignore), DUPLICATE_MS).unref();
 }
 
 /**

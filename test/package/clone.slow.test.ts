@@ -89,20 +89,6 @@ test("a source that changes during the build is built again", async () => {
   expect(await installed().script("start", [], edit)).toBe("edited");
 });
 
-test("one Ctrl-C that arrives twice lets the command clean up", async () => {
-  const { script, write } = installed();
-  const main = `
-    const alive = setInterval(() => {}, 1_000);
-    process.once("SIGINT", () => {
-      process.kill(process.pid, "SIGINT");
-      clearInterval(alive);
-      console.log("clean");
-    });
-    process.kill(process.pid, "SIGINT");`;
-  write("src/cli/main.js", main);
-  expect(await script("start")).toBe("clean");
-});
-
 test("`npm run bench` runs a short default, or what is named", async () => {
   const { script, write } = installed();
   write("bench/own.mjs", ECHO);
