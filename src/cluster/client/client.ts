@@ -37,6 +37,7 @@ import { CLIENT_CLOCK, Proposer, type ProposerEvents } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
 import { Session } from "./session.ts";
 import type { SessionHost, SessionOptions } from "./session-options.ts";
+import type { StallCause } from "./stall-cause.ts";
 import { Watch } from "./watch.ts";
 import { WatchRounds } from "./watch-rounds.ts";
 
@@ -55,6 +56,11 @@ export interface Backend extends ProposerEvents {
   readonly alarmTimer?: Clock["after"];
   /** How far `faults.clock` has set the cluster's wall clock ahead of the client's, in milliseconds. Default: 0. */
   wallOffsetMs?(): number;
+  /**
+   * Why a cluster that has started has no majority until a peer is started by hand. Undefined if it may have one. It must
+   * reflect an event before that is published.
+   */
+  givenUpCause?(): StallCause;
   /** Receives the number of readers that have subscribed to the peers' steps, whenever it changes. */
   onWatchers?(count: number): void;
   /** @throws RaftError `ERR_UNKNOWN_PEER` if there is no such peer. */
@@ -121,6 +127,8 @@ export class Client implements SessionHost {
   readonly #logger: Logger | undefined;
   readonly #closed = Promise.withResolvers<RaftError | undefined>();
   #stopped: Promise<void> | undefined;
+  /** Whether the last call of {@link onPeerChange} has found no majority left. */
+  #wasGivenUp = false;
 
   constructor(options: ClientOptions, backend: Backend) {
     const { clock = CLIENT_CLOCK } = options;
@@ -135,7 +143,7 @@ export class Client implements SessionHost {
     this.restarts = backend.restarts;
     this.drawOwner = options.drawOwner ?? (() => randomInt(2 ** 48 - 1));
     this.feed = new EventFeed(options.peers, clock.now, (count) => backend.onWatchers?.(count));
-    this.watches = new WatchRounds(this.proposer, options.retryMs, options.maxPendingBytes);
+    this.watches = new WatchRounds(this.proposer, options.retryMs, options.maxPendingBytes, () => this.givenUpCause);
     this.proposer.onDisconnect = () => this.watches.onDisconnect();
     this.#backend = backend;
     this.#isForMap = isMap(options.machine);
@@ -161,6 +169,11 @@ export class Client implements SessionHost {
   /** See `Backend.wallOffsetMs`. */
   get wallOffsetMs(): number {
     return this.#backend.wallOffsetMs?.() ?? 0;
+  }
+
+  /** See `Backend.givenUpCause`. */
+  get givenUpCause(): StallCause {
+    return this.#backend.givenUpCause?.();
   }
 
   /** Subjects all later requests and replies to the faults of `network`. Only the first call has an effect. */
@@ -299,6 +312,21 @@ export class Client implements SessionHost {
     if (event.type === "wedged" && event.error !== undefined) this.proposer.onWedged(event.peer, event.error);
     this.feed.push(event);
     this.eventLog.take(event);
+    // A logger has each event.
+    this.onPeerChange(event, { warns: this.#logger === undefined });
+  }
+
+  /**
+   * Once a majority is given up, ends the watches and alarms that have had no answer.
+   * @param warns whether to report the cause, once for each loss of the majority.
+   */
+  onPeerChange({ type }: ClusterEvent, { warns }: { readonly warns: boolean }): void {
+    if (type !== "given-up" && type !== "up") return;
+    const cause = this.givenUpCause;
+    const isNews = cause !== undefined && !this.#wasGivenUp;
+    this.#wasGivenUp = cause !== undefined;
+    if (isNews && warns) this.warn(cause);
+    this.watches.onGivenUp();
   }
 
   /** Ends the present calls, watches and alarms as a stop does. Later calls are not sent, and wait for {@link resume}. */

@@ -1,6 +1,7 @@
 import { RaftError, type RaftErrorCode } from "../../base/errors/errors.ts";
 import { agreeing } from "../../base/quantities.ts";
 import type { PeerId } from "../../raft/message.ts";
+import { isQuorum } from "../../raft/quorum.ts";
 import type { ClusterEvent } from "../monitoring/cluster-event.ts";
 import { type ReplayProgress, replayCause } from "../monitoring/replay-tracker.ts";
 import type { CallOptions } from "./call.ts";
@@ -27,8 +28,18 @@ const DISK_STATES: Partial<Record<RaftErrorCode, string>> = {
 /** The peers whose disks are full or absent, or that are no longer restarted, by their events. */
 export class PeerFailures {
   readonly #errors = new Map<PeerId, RaftError>();
+  /** The peers whose entry in `#errors` is that of a `given-up` event. */
+  readonly #givenUp = new Set<PeerId>();
+  /** The peers that have ever been up. Undefined if the events begin after the start. */
+  readonly #wereUp: Set<PeerId> | undefined;
+
+  constructor({ hasStarted = false } = {}) {
+    this.#wereUp = hasStarted ? undefined : new Set();
+  }
 
   note(event: ClusterEvent): void {
+    const before = this.#errors.get(event.peer);
+    if (event.type === "up") this.#wereUp?.add(event.peer);
     if (event.type === "up" || event.type === "down") this.#errors.delete(event.peer);
     else if (event.type === "membership" && event.change === "removed") this.#errors.delete(event.peer);
     else if (event.type === "directory-absent" || event.type === "given-up") this.#errors.set(event.peer, event.error);
@@ -36,6 +47,19 @@ export class PeerFailures {
     else if ((event.type === "disk-full" || event.type === "crash") && event.error?.code === "ERR_STORAGE_FULL") {
       this.#errors.set(event.peer, event.error);
     }
+    if (event.type === "given-up") this.#givenUp.add(event.peer);
+    else if (this.#errors.get(event.peer) !== before) this.#givenUp.delete(event.peer);
+  }
+
+  /** See `Backend.givenUpCause`. */
+  givenUpCause(voters: readonly PeerId[]): StallCause {
+    if (isQuorum(voters, (peer) => !this.#givenUp.has(peer))) return undefined;
+    // A start that never had a majority rejects with the cause.
+    if (!isQuorum(voters, (peer) => this.#wereUp?.has(peer) ?? true)) return undefined;
+    return this.stallCause(
+      voters.filter((peer) => this.#givenUp.has(peer)),
+      false,
+    );
   }
 
   /** The voters' failures, if they may be why calls wait: there is no leader, or no majority is free of them. */

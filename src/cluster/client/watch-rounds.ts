@@ -4,6 +4,7 @@ import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } fr
 import { callError } from "./call-errors.ts";
 import { MAX_DEATHS, type Proposer } from "./proposer.ts";
 import { QUERY_OVERHEAD_BYTES } from "./protocol.ts";
+import type { StallCause } from "./stall-cause.ts";
 
 /** The pause after a round is `factor` times as long as the round. The limit is for a round that spans an outage. */
 const PAUSE = { factor: 6, longestMs: 500 } as const;
@@ -24,6 +25,8 @@ export interface Watched {
   epoch: number | undefined;
   /** Its query in flight. */
   call: Call | undefined;
+  /** Whether it has ever had an answer. */
+  readonly wasAnswered: boolean;
   onAnswer(answer: unknown, aheadMs: number): void;
   /** The query has failed permanently, or the client has stopped. */
   onError(error: RaftError): void;
@@ -46,6 +49,7 @@ export class WatchRounds {
   generation: Generation = { endReason: undefined };
   readonly #proposer: Proposer;
   readonly #options: CallOptions;
+  readonly #givenUpCause: () => StallCause;
   /** The least recently answered comes first, so an overloaded peer refuses none of them forever. */
   readonly waiting = new Set<Watched>();
   #epoch = 0;
@@ -63,8 +67,12 @@ export class WatchRounds {
   #cancelPause: (() => void) | undefined;
   #isStepDue = false;
 
-  /** @param retryMs see `CallOptions.retryMs`. */
-  constructor(proposer: Proposer, retryMs: number, maxPendingBytes: number) {
+  /**
+   * @param retryMs see `CallOptions.retryMs`.
+   * @param givenUpCause see `Backend.givenUpCause`.
+   */
+  constructor(proposer: Proposer, retryMs: number, maxPendingBytes: number, givenUpCause: () => StallCause) {
+    this.#givenUpCause = givenUpCause;
     this.#room = maxPendingBytes / 4;
     this.#proposer = proposer;
     this.#options = { ...DEFAULT_OPTIONS, kind: "linearizable", timeoutMs: Number.POSITIVE_INFINITY, retryMs };
@@ -79,7 +87,7 @@ export class WatchRounds {
   /** Reports the answers to a query until {@link remove}. The first does not wait for a round. */
   add(watched: Watched): void {
     invariant(!this.waiting.has(watched), () => "a watch waits twice");
-    const endReason = watched.generation.endReason ?? this.#proposer.stopReason;
+    const endReason = watched.generation.endReason ?? this.#proposer.stopReason ?? this.#refusalOf(watched);
     if (endReason !== undefined) {
       watched.onError(endReason);
       return;
@@ -107,6 +115,19 @@ export class WatchRounds {
     this.#cancelPause?.();
     this.#cancelPause = undefined;
     for (const watched of [...this.waiting]) watched.onError(stopReason);
+  }
+
+  /** A peer was given up. */
+  onGivenUp(): void {
+    for (const watched of [...this.waiting]) {
+      const refusal = this.#refusalOf(watched);
+      if (refusal !== undefined) watched.onError(refusal);
+    }
+  }
+
+  /** An app awaits a first answer as it starts, so it could never restart the peers. Later answers wait for that. */
+  #refusalOf({ wasAnswered }: Watched): RaftError | undefined {
+    return wasAnswered ? undefined : this.#givenUpCause();
   }
 
   /** Ends the present watches with this error, but no later ones. */

@@ -20,6 +20,7 @@ export class Watch implements Watched {
   readonly query: ByteRange;
   epoch: number | undefined;
   call: Call | undefined;
+  wasAnswered = false;
   /** Called with each answer, also with one that equals the last. See the reply `answers`. */
   onAhead: ((aheadMs: number) => void) | undefined;
   readonly #rounds: WatchRounds;
@@ -68,6 +69,7 @@ export class Watch implements Watched {
   readonly interrupt = (): void => this.#takeReader()?.resolve(undefined);
 
   onAnswer(answer: unknown, aheadMs: number): void {
+    this.wasAnswered = true;
     if (this.#last === undefined || !isEqual(this.#last.answer, answer)) {
       this.#last = { answer: typeof answer === "object" ? decode(pack(answer)) : answer };
       this.#takeReader()?.resolve({ answer });

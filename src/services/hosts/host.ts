@@ -49,7 +49,8 @@ export class Host extends BaseEngine implements Engine {
    * the log.
    * @throws RaftError `ERR_INVALID_OPTION`, also if the prefix holds something else, or hosts of an earlier format of
    * flotilla are up; `ERR_STORAGE_LOST` if it has a later format; `ERR_MACHINE_MODULE` if the state
-   * machine cannot be loaded, is older than the log's, or is of another kind; `ERR_MACHINE_THREW` if it cannot load the
+   * machine cannot be loaded, is older than the log's, is of another kind, or would replay commands of other code
+   * (see `checkReplay`); `ERR_MACHINE_THREW` if it cannot load the
    * state; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
    * @typeParam Class the state machine's class, as for `Supervisor.start`.
    */
@@ -186,7 +187,9 @@ export class Host extends BaseEngine implements Engine {
     } else this.#client.publish(event);
     if (event.type !== "given-up") return;
     const reason = new RaftError("ERR_STOPPED", `the host has failed: ${event.error.message}`, { cause: event.error });
-    // The event has been logged. A later `stop` reports a failure to close.
+    // A logger has the event, and a first start rejects with its error.
+    if (this.#logger === undefined && this.#runner.cluster !== undefined) this.#client.warn(reason);
+    // A later `stop` reports a failure to close.
     this.#client.stop(reason).catch(() => {});
   }
 }

@@ -82,7 +82,7 @@ test("another state machine is refused, but not the same one at another path", a
   expect(machineKind("file:///v1/src/counter.ts")).toBe(machineKind("file:///v2/dist/counter.js"));
 });
 
-test.each([1, 99])("an owner with protocol %i is refused, and the directory is unchanged", async (protocol) => {
+test.each([2, 99])("an owner with protocol %i is refused, and the directory is unchanged", async (protocol) => {
   const directory = await newDirectory();
   mkdirSync(directory);
   const owner = openLivenessSocket(directory, newSocketName(), (socket) => {

@@ -23,3 +23,20 @@ test("a full disk is named before a peer that was given up", () => {
   failures.note({ type: "disk-full", peer: "p2", error: new RaftError("ERR_STORAGE_FULL", "no space") });
   expect(failures.stallCause(VOTERS, true)?.message).toBe("the disk of p2 is full: no space");
 });
+
+test("a majority is given up only after a start, and until one of those peers is up again", () => {
+  const giveUp = (failures: PeerFailures, peer: string) => failures.note({ type: "given-up", peer, error });
+  const starting = new PeerFailures();
+  for (const peer of VOTERS) giveUp(starting, peer);
+  expect(starting.givenUpCause(VOTERS)).toBeUndefined();
+
+  const failures = new PeerFailures();
+  for (const peer of VOTERS) failures.note({ type: "up", peer, incarnation: 1 });
+  for (const peer of ["p1", "learner"]) giveUp(failures, peer);
+  failures.note({ type: "disk-full", peer: "p3", error: new RaftError("ERR_STORAGE_FULL", "no space") });
+  expect(failures.givenUpCause(VOTERS)).toBeUndefined();
+  giveUp(failures, "p2");
+  expect(failures.givenUpCause(VOTERS)).toMatchObject({ code: "ERR_GIVEN_UP", cause: error });
+  failures.note({ type: "up", peer: "p1", incarnation: 2 });
+  expect(failures.givenUpCause(VOTERS)).toBeUndefined();
+});

@@ -79,13 +79,15 @@ it("the calls of a host that has failed permanently name the reason", async () =
       session.propose({ op: "get", key: "k" }),
       session.query(1),
     ].map(raftError);
-  const waiting = calls();
+  const waiting = [...calls(), raftError(host.watch({ op: "size" }).next())];
+  using emitWarning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const error = new RaftError("ERR_MACHINE_MODULE", "its results differ");
   thread.tell({ kind: "failed", error: errorData(error, error.code) });
   await thread.terminate();
   for (const failed of await Promise.all([...waiting, ...calls()])) {
     expect(failed).toMatchObject({ code: "ERR_STOPPED", message: "the host has failed: its results differ" });
   }
+  expect(emitWarning.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining("its results differ")]);
 });
 
 it("a timeout blames a full etcd until it has space again", async () => {

@@ -281,6 +281,7 @@ export const CLUSTER: Cases<TestCluster> = {
     await peer.crash();
     await rejects(peer.start(), "ERR_MACHINE_THREW");
     await until(cluster, async () => (await peer.status()).state === "given-up");
+    await rejects(cluster.watch(null).next(), "ERR_MACHINE_THREW");
     await cluster[Symbol.asyncDispose]();
     await rejects(cluster.propose(1), "ERR_STOPPED");
     await expect(cluster.stop()).rejects.toThrow(LabError);
