@@ -47,7 +47,7 @@ export interface StartingHost extends MachineReplica, PrefixClient {
  * @throws RaftError if the prefix holds something else, or the state of newer code; EtcdError.
  */
 export async function joinLog(host: StartingHost): Promise<void> {
-  const place = { ...host, declaration: host.versions && host.replica.declaration };
+  const place = { ...host, release: host.versions?.release };
   const withSpare = async (start: StartPoint, withLog: boolean) =>
     rehearse(place, start, withLog, await host.spareReplica(start.guard.cluster, start.guard.past));
   for (let isMember = false; ; isMember = true) {
@@ -97,11 +97,15 @@ export async function exchangeReports({ clock, presence, signal, time }: Startin
   if (reports.every((report) => report.time === undefined)) time.advance(clock.wall(), clock.now());
 }
 
-/** If the state is migrated at a version mark, writes that now, since queries wait for it. */
-export async function migrate({ versions, replica, clock, signal, propose }: StartingHost): Promise<void> {
-  if (versions === undefined || replica.isMigrated) return;
-  propose(versions.mark());
-  while (!replica.isMigrated) {
+/**
+ * Writes the version mark now if it cannot wait for a command: queries wait for a migration at it, and the next start
+ * needs its acceptance of other code.
+ */
+export async function writeDueMark({ versions, replica, clock, signal, propose }: StartingHost): Promise<void> {
+  if (versions === undefined) return;
+  const isDue = () => !replica.isMigrated || versions.owesAcceptance;
+  if (isDue()) propose(versions.mark());
+  while (isDue()) {
     await sleep(clock, POLL_MS);
     signal.throwIfAborted();
   }

@@ -35,7 +35,7 @@ interface JoinOptions extends TakeoverOptions {
  * `ERR_STORAGE_LOST` for a later format; as {@link admitKinds} and {@link Takeover.step} do.
  */
 export async function join(options: JoinOptions): Promise<StartPoint> {
-  const { code, clock, layout } = options;
+  const { code, release, clock, layout } = options;
   const takeover = new Takeover(options);
   /** When the keys of the earlier format's hosts have expired, if those were killed. */
   let expiredAt: number | undefined;
@@ -51,10 +51,7 @@ export async function join(options: JoinOptions): Promise<StartPoint> {
         if (clock.now() >= expiredAt) throw usedByEarlierBuild(layout, guard);
         await sleep(clock, EXPIRY_POLL_MS);
       } else if (!isSameCode(guard.code, code)) await takeover.step(start, hosts, kinds);
-      else if (isEarlier) {
-        await options.rehearse(start, true);
-        await replaceGuard(options, start, { format: PREFIX_FORMAT });
-      }
+      else if (isEarlier || guard.codeHash !== release?.machine.code) await takeover.stepInVersion(start);
       // A host with newer code is waiting for the final snapshot, or has died. Reopen the log for this host.
       else if (guard.isClosing) await replaceGuard(options, start, { isClosing: false });
       else if (kinds !== undefined && !overlap(kinds, guard.kinds ?? [])) await claim(options, start, { kinds });
@@ -106,8 +103,9 @@ export function lost(): RaftError {
   );
 }
 
-async function create({ requests, layout, host, code, kinds }: JoinOptions): Promise<void> {
-  const guard = { cluster: randomUUID(), past: newPast(), code, kinds, former: [], isClosing: false, by: host };
+async function create({ requests, layout, host, code, release, kinds }: JoinOptions): Promise<void> {
+  const owner = { code, codeHash: release?.machine.code, kinds };
+  const guard = { cluster: randomUUID(), past: newPast(), ...owner, former: [], isClosing: false, by: host };
   const { succeeded, responses } = await requests.call("Txn", {
     compare: [{ target: "CREATE", result: "EQUAL", ...layout.everything, create_revision: 0 }],
     success: [{ request_put: { key: layout.guard, value: encodeJson(guard) } }],

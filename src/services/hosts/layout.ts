@@ -38,10 +38,10 @@ import type { Kinds } from "../../machine/kind-rules.ts";
  *
  * Invariant: a batch or a snapshot is written only under a guard of its format; see `join`.
  */
-export const PREFIX_FORMAT = 4;
+export const PREFIX_FORMAT = 5;
 /** The formats that this build reads. Formats 2 and 3 marked only guards. */
-const JSON_FORMATS: readonly unknown[] = [1, 2, 3, PREFIX_FORMAT];
-const BATCH_FORMATS: readonly unknown[] = [1, PREFIX_FORMAT];
+const JSON_FORMATS: readonly unknown[] = [1, 2, 3, 4, PREFIX_FORMAT];
+const BATCH_FORMATS: readonly unknown[] = [1, 4, PREFIX_FORMAT];
 
 /** The keys from `key` up to but not including `range_end`. */
 type KeyRange = { readonly key: string; readonly range_end: string };
@@ -194,6 +194,11 @@ export interface Guard {
   readonly past?: readonly FormerCluster[];
   /** Null after a move from a directory, until the first host sets it. */
   readonly code: Code | null;
+  /**
+   * The `hashOfCode` of a user's state machine, which all running hosts share. Missing for a built-in one, and before
+   * format 5. It only fences off hosts: the marks in the log tell which code has accepted a command.
+   */
+  readonly codeHash?: string | undefined;
   /** The kinds of the state machine that the prefix belongs to. Missing if an earlier version has written its data. */
   readonly kinds?: Kinds | undefined;
   /** The version of the unrecorded commands after the snapshot of a generation, if `code` has taken them over. */

@@ -25,6 +25,7 @@ export interface MachineReplica {
 /**
  * Even a durable state machine keeps its state in memory here, since etcd provides the durability.
  * @param createMachine see {@link Replica}.
+ * @param checksCode see `Release`.
  */
 export function replicaOf(
   name: string,
@@ -33,10 +34,11 @@ export function replicaOf(
   calls: Pick<MachineCalls, "enter" | "leave">,
   warn?: Warn,
   createMachine?: () => AnyStateMachine,
+  checksCode = true,
 ): MachineReplica {
   const identity = { cluster: "", peer: name, store: "" };
   const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
-  const versions = kinds.includes("own") ? new LogVersions(declarationOf(machine)) : undefined;
+  const versions = kinds.includes("own") ? new LogVersions({ machine: declarationOf(machine), checksCode }) : undefined;
   const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
   const replica = new Replica(name, held, calls, warn, versions, createMachine);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);

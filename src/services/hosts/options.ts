@@ -47,6 +47,13 @@ export interface HostOptions<Options = AnyOptions>
   readonly name?: string | undefined;
   /** "applied": emit an `applied` event for every applied command. Default false. */
   readonly trace?: "applied" | false | undefined;
+  /**
+   * Whether the start is refused, with `ERR_MACHINE_MODULE`, if it would replay commands that other code or other options
+   * have accepted under the same `version`. Pass false for one start if those commands keep their meaning. The log
+   * records that, so later starts of the same code need no option. With either value, a start that succeeds stops the
+   * hosts that run other code. Default true.
+   */
+  readonly checkReplay?: boolean | undefined;
 }
 
 const { entries } = optionsSchema;
@@ -112,6 +119,7 @@ const schema = optionsObject(
     logger: entries.logger,
     name: v.optional(text("a name"), () => hostname()),
     trace: v.optional(v.union([v.literal("applied"), v.literal(false)], '"applied" or false'), false),
+    checkReplay: v.optional(BOOLEAN, true),
     etcd: etcdSchema,
     directory: NO_DIRECTORY,
     directories: NO_DIRECTORY,
@@ -124,7 +132,8 @@ const schema = optionsObject(
  * @throws RaftError `ERR_INVALID_OPTION`
  */
 export function parseHostOptions(options: unknown) {
-  const { machine, trace, etcd, directory: _one, directories: _many, ...rest } = parseStrictly(schema, options);
+  const parsed = parseStrictly(schema, options);
+  const { machine, trace, checkReplay, etcd, directory: _one, directories: _many, ...rest } = parsed;
   return {
     ...rest,
     maxPendingBytes: pendingBytesOf(rest),
@@ -133,6 +142,7 @@ export function parseHostOptions(options: unknown) {
       machine: machine ?? { module: undefined, options: undefined },
       etcd: settingsOf(etcd),
       trace: trace === "applied",
+      checkReplay,
     },
   };
 }

@@ -90,7 +90,7 @@ async function main(data: HostData, app: Parent): Promise<void> {
 
 /** Loads the state machine. @returns the options of `HostReplica` that depend on it. */
 async function loadReplica(
-  { settings, name, seed, calls: memory, leftOut }: HostData,
+  { settings, name, cluster, seed, calls: memory, leftOut }: HostData,
   emit: Emit,
   warn: (error: RaftError) => void,
 ): Promise<MachineReplica & Pick<HostReplicaOptions, "spareReplica" | "onCluster">> {
@@ -117,13 +117,15 @@ async function loadReplica(
     throw new RaftError("ERR_STOPPED", "the state machine must be loaded again, with the seed of its prefix");
   };
   const kinds = loadedKinds(settings.machine.module);
+  // A later thread loads the files again, and `checkReplay: false` does not accept the edits since the first.
+  const checksCode = settings.checkReplay || cluster !== undefined;
   return {
-    ...replicaOf(name, machine, kinds, calls, warn, createMachine),
+    ...replicaOf(name, machine, kinds, calls, warn, createMachine, checksCode),
     async spareReplica(id, former) {
       checkSeed(former);
       const { machine: spare } = await load();
       introduce(spare, id, former);
-      return replicaOf(name, spare, kinds, calls);
+      return replicaOf(name, spare, kinds, calls, undefined, undefined, checksCode);
     },
     onCluster(id, former) {
       checkSeed(former);

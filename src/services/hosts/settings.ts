@@ -33,6 +33,8 @@ export interface HostSettings {
   readonly etcd: EtcdSettings;
   /** Whether to report each applied command to the app. */
   readonly trace: boolean;
+  /** See `HostOptions`. */
+  readonly checkReplay: boolean;
 }
 
 /** The `workerData` of the replica's thread. */

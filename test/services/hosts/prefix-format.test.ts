@@ -10,7 +10,7 @@ import { VirtualTime } from "./virtual-time.ts";
 
 const layout = new Layout(PREFIX);
 /** The formats of the guards that earlier builds write and read. */
-const EARLIER = [1, 2, 3];
+const EARLIER = [1, 2, 3, 4];
 
 let time: VirtualTime;
 let etcd: ModelEtcd;
@@ -58,12 +58,12 @@ async function writeEarlier(format: number, hasLog: boolean, guard: object = {})
     second.kill();
   }
   for (const { key, value } of etcd.read(layout.batches()).kvs) {
-    etcd.change("Put", { key, value: Buffer.from(value).fill(1, 0, 1) });
+    etcd.change("Put", { key, value: Buffer.from(value).fill(format < 4 ? 1 : format, 0, 1) });
     etcd.change("Put", { key: layout.head, value: Buffer.from(key) });
   }
   const { commandVersion: _, batches, ...manifest } = jsonAt(layout.manifest);
-  put(layout.manifest, { ...manifest, format: 1, batches: batches + batchFormats().length });
-  put(layout.guard, { ...jsonAt(layout.guard), format, ...guard });
+  put(layout.manifest, { ...manifest, format: format < 4 ? 1 : format, batches: batches + batchFormats().length });
+  put(layout.guard, { ...jsonAt(layout.guard), codeHash: undefined, format, ...guard });
 }
 
 it("a host writes nothing in a format that an earlier build reads", async () => {

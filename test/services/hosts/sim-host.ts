@@ -22,6 +22,7 @@ export interface SimHostOptions {
   readonly kinds?: Kinds;
   /** False for a host that records no versions, like those of earlier releases. */
   readonly writesMarks?: boolean;
+  readonly checksCode?: boolean;
   readonly compacts?: boolean;
   readonly code?: Code;
   readonly aheadMs?: number;
@@ -68,6 +69,7 @@ export class SimHost {
       spare = () => new KeyValueMap(),
       kinds = ["map"],
       writesMarks = true,
+      checksCode = true,
       compacts = true,
       code,
       aheadMs,
@@ -81,6 +83,7 @@ export class SimHost {
   ) {
     this.machine = machine;
     this.#etcd = etcd.client((key) => this.skips(key));
+    const warn = ({ message }: Error) => this.warnings.push(message);
     this.replica = new HostReplica({
       id: name,
       host: name,
@@ -89,10 +92,10 @@ export class SimHost {
       layout: new Layout(PREFIX),
       clock,
       stuckMs,
-      ...replicaOf(name, machine, writesMarks ? kinds : [], calls, ({ message }) => this.warnings.push(message)),
+      ...replicaOf(name, machine, writesMarks ? kinds : [], calls, warn, undefined, checksCode),
       kinds,
       ...(code && { code }),
-      spareReplica: async () => replicaOf(name, spare(), kinds, calls),
+      spareReplica: async () => replicaOf(name, spare(), kinds, calls, undefined, undefined, checksCode),
       compacts,
       quotaBytes,
       minLogBytes,

@@ -75,3 +75,15 @@ it.each(["fatal", "endless"] as const)(
     expect(await old.query(null, PATIENT)).toMatchObject({ total: 297, migrations: [] });
   },
 );
+
+it("changed options need checkReplay: false beside a running host, which then stops", async () => {
+  const etcd = { hosts: server.hosts, prefix: "options/" };
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  await using old = await Host.start({ etcd, logger, machine: walletOf({ version: 1 }) });
+  await old.propose(100, PATIENT);
+  const changed = { etcd, machine: walletOf({ version: 1, ignoresContext: true }) };
+  await expect(Host.start(changed)).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+  await using next = await Host.start({ ...changed, checkReplay: false });
+  expect(await old.closed()).toMatchObject({ code: "ERR_MACHINE_MODULE" });
+  expect(await next.query(null, PATIENT)).toMatchObject({ total: 99 });
+});

@@ -1,6 +1,7 @@
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import type { RaftError } from "../../../base/errors/errors.ts";
-import { type Admission, admit } from "../../../cluster/deploy/admit.ts";
+import { type Admission, admit, type Release } from "../../../cluster/deploy/admit.ts";
+import type { StoredVersions } from "../../../cluster/deploy/version-check.ts";
 import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
 import { withAdvice } from "../../../cluster/directory/advice.ts";
 import { drawSecret } from "../../../machine/secret.ts";
@@ -20,10 +21,16 @@ import type { Guard, Manifest } from "../layout.ts";
  * A host puts a version mark before its commands, in the same put, unless the mark in force has its version and
  * its hash. Earlier builds have stored logs without marks, and manifests without the version in force. The commands
  * after such a manifest are unrecorded up to the next mark, and the guard tells their version.
+ *
+ * A host that has replayed commands of other code, with `checkReplay: false`, writes its mark before it is up. That mark
+ * accepts them, so later starts of its code need no option, on etcd or after a move.
  */
 
 const ON_ETCD =
   "On etcd, the stop() of the last host takes the place of snapshot(), once its version has accepted a command";
+const BESIDE_HOSTS =
+  "On etcd, the stop() of the last host takes that snapshot. While hosts of the previous code are up, any higher " +
+  "version can take over from them";
 
 /** The version of the unrecorded commands after the snapshot of a generation. Undefined if the guard has no code yet. */
 export function unrecordedVersion({ code, unrecorded }: Guard, generation = 0): number | undefined {
@@ -33,26 +40,42 @@ export function unrecordedVersion({ code, unrecorded }: Guard, generation = 0): 
 
 /**
  * Checks that a state machine may start from a snapshot and the log after it.
+ * @returns also whether it would replay commands of other code, which needs a release that does not check that.
  * @throws RaftError as `admit` does.
  */
 export function checkLog(
-  machine: Declaration,
+  { machine, checksCode }: Release,
   guard: Guard,
   manifest: Manifest | undefined,
   log: readonly Batch[],
-): Admission {
+): Admission & { readonly hasOtherCode: boolean } {
   const known = unrecordedVersion(guard, manifest?.generation);
   const runs = [...log.reduce((scanner, batch) => scanner.add(batch), new VersionScanner()).runs];
   // This stands for the mark that the next command will follow.
   const index = Number.MAX_SAFE_INTEGER;
   if (known !== undefined) runs.push({ index, mark: { version: machine.version, previous: known }, lastCommand: 0 });
+  const stores = [{ name: "the prefix in etcd", state: manifest, runs }];
+  const { previous, warning } = admitVersions(machine, stores);
+  const refusal = refusalOfCode(machine, stores);
+  if (refusal !== undefined && checksCode) throw withAdvice(refusal, BESIDE_HOSTS);
+  return { previous: known ?? previous, warning: warning && onEtcd(warning), hasOtherCode: refusal !== undefined };
+}
+
+function admitVersions(machine: Declaration, stores: readonly StoredVersions[]): Admission {
   try {
-    const { previous, warning } = admit({ machine, checksCode: false }, [
-      { name: "the prefix in etcd", state: manifest, runs },
-    ]);
-    return { previous: known ?? previous, warning: warning && onEtcd(warning) };
+    return admit({ machine, checksCode: false }, stores);
   } catch (error) {
     throw onEtcd(error as RaftError);
+  }
+}
+
+/** Why a state machine whose versions are admitted is refused if its code is checked too. Undefined if it is not. */
+function refusalOfCode(machine: Declaration, stores: readonly StoredVersions[]): RaftError | undefined {
+  try {
+    admit({ machine, checksCode: true }, stores);
+    return undefined;
+  } catch (error) {
+    return error as RaftError;
   }
 }
 
@@ -62,11 +85,14 @@ function onEtcd(error: RaftError): RaftError {
 
 /** What a replica needs to know of the versions in the log, and the mark that its host has to write. */
 export class LogVersions implements LogAhead {
+  readonly release: Release;
   readonly #machine: Declaration;
   /** See {@link unrecordedVersion}. */
   assumed = 0;
   /** Whether a command of the state machine's own version was applied. */
   hasOwnCommands = false;
+  /** Whether the start has found commands of other code, and no mark of this code has accepted them yet. */
+  owesAcceptance = false;
   /** The version of the next command. */
   #inForce = 0;
   /** The log as it was at the start, until that is applied. No later entry changes the meaning of an earlier one. */
@@ -74,8 +100,9 @@ export class LogVersions implements LogAhead {
   /** Whether the last mark or snapshot has the state machine's version and hash. */
   #isMarked = false;
 
-  constructor(machine: Declaration) {
-    this.#machine = machine;
+  constructor(release: Release) {
+    this.release = release;
+    this.#machine = release.machine;
   }
 
   /**
@@ -83,7 +110,8 @@ export class LogVersions implements LogAhead {
    * @returns a warning for the operator. @throws RaftError as {@link checkLog} does.
    */
   begin(guard: Guard, manifest: Manifest | undefined, log: readonly Batch[]): RaftError | undefined {
-    const { previous, warning } = checkLog(this.#machine, guard, manifest, log);
+    const { previous, warning, hasOtherCode } = checkLog(this.release, guard, manifest, log);
+    this.owesAcceptance = hasOtherCode;
     this.assumed = previous;
     this.#ahead = log;
     this.#inForce = manifest?.commandVersion ?? previous;
@@ -109,6 +137,9 @@ export class LogVersions implements LogAhead {
     }
     this.#inForce = mark === "unrecorded" ? this.assumed : mark.version;
     this.#isMarked = mark !== "unrecorded" && this.#isOwn(mark.version, mark.code);
+    // An acceptance in the log of the start did not cover all of its commands, or none would be owed.
+    const isNew = this.#ahead.length === 0;
+    if (isNew && this.#isMarked && mark !== "unrecorded" && mark.accepts) this.owesAcceptance = false;
   }
 
   #isOwn(version: number | undefined, code: string | undefined): boolean {
@@ -127,7 +158,7 @@ export class LogVersions implements LogAhead {
 
   /** Packs a mark of the state machine, with a new secret. */
   mark(): Uint8Array {
-    const data = formatVersionMark(this.#machine, this.assumed, drawSecret());
+    const data = formatVersionMark(this.#machine, this.assumed, drawSecret(), this.owesAcceptance);
     return packEntries(EntryKind.noop, [Buffer.from(data)]);
   }
 }
