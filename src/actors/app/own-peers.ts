@@ -364,6 +364,10 @@ export class OwnPeers implements Backend, PeerBackend {
     return ofPeers ?? replayStall(this.replays, kind, leader);
   }
 
+  givenUpCause(): StallCause {
+    return this.#peerFailures.givenUpCause(this.configuration.voters);
+  }
+
   onLeader(peer: PeerId, term: number): void {
     this.#publish({ type: "leader", peer, term });
   }
@@ -474,8 +478,8 @@ export class OwnPeers implements Backend, PeerBackend {
   #publish(event: ClusterEvent): void {
     if (event.type === "down") this.client.proposer.endChannel(event.peer, "down");
     this.#hasHung ||= event.type === "wedged" && event.error !== undefined;
-    this.client.publish(event);
     this.#peerFailures.note(event);
+    this.client.publish(event);
     publishEvent(this.#supervisor(), event);
   }
 

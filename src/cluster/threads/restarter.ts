@@ -218,7 +218,7 @@ export class RestartPolicy {
     if (call !== undefined && this.#diesInSameCall(call)) {
       const repeats = call.call === "apply" ? "The entry is committed, so each" : "Each";
       const ifKept =
-        call.call === "apply" ? " In a directory, start the changed code once with checkReplay: false." : "";
+        call.call === "apply" ? " In a directory or on etcd, start the changed code once with checkReplay: false." : "";
       const ifSlow = reason?.code === "ERR_MACHINE_STUCK" ? " If the call is only slow, raise stuckMs." : "";
       return this.#giveUp(
         `died ${MAX_DEATHS_IN_CALL} times in a row while it was ${describeCall(call)}. ` +

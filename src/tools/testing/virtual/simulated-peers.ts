@@ -431,6 +431,10 @@ export class SimulatedPeers implements Backend, PeerBackend {
     return this.#peerFailures.stallCause(this.#settings.peers, this.client.proposer.leader !== undefined);
   }
 
+  givenUpCause(): StallCause {
+    return this.#peerFailures.givenUpCause(this.#settings.peers);
+  }
+
   onCall(call: Call): void {
     this.awaited.onCall(call);
   }
@@ -486,8 +490,8 @@ export class SimulatedPeers implements Backend, PeerBackend {
     this.#peer(event.peer).tell(() => {
       if (this.#isHalted) return;
       const published = eventOf(event);
-      this.client.publish(published);
       this.#peerFailures.note(published);
+      this.client.publish(published);
     });
     this.deploys.take(event);
     if (WAKING_EVENTS.has(event.type)) this.#endQuiescence();
