@@ -147,6 +147,16 @@ const ROWS: Record<Exclude<ProblemCode, ObjectCode>, Record<string, () => Promis
       return { seenBy, options: { timeoutMs: 200 }, cause: () => restart(turnOn), remove: turnOff };
     },
   },
+  "results-differ": {
+    async "the removal of one side"() {
+      const { supervisor, seenBy } = await shared({ peers: 2, machine: diverging });
+      const cause = async () => {
+        await supervisor.peer("p2").query("extra", PATIENT);
+        await supervisor.propose("count", PATIENT);
+      };
+      return { seenBy, cause, remove: () => supervisor.removePeer("p2") };
+    },
+  },
   "snapshot-failed": {
     async "a snapshot that succeeds"() {
       const { seenBy, snapshot, turnOn, turnOff } = await switched("no-snapshot", 1);

@@ -11,6 +11,9 @@ import { kill } from "./fixtures/releases.ts";
 
 const ONE = { peers: 1 } as const;
 
+/** The commands of such a run stay to be replayed, however long it is idle. */
+const NO_SNAPSHOTS = { snapshotEvery: 0 } as const;
+
 const inMemory = (fee: number) => `export default class {
   total = 0;
   apply(cents) { this.total += cents - ${fee}; }
@@ -56,7 +59,7 @@ test.each([inMemory, durable])(
   "an edit after a kill is refused until the previous code has stopped (%o)",
   async (of) => {
     const { edit, start } = appOf(of(0));
-    await kill(await paid(start()));
+    await kill(await paid(start(NO_SNAPSHOTS)));
     edit(of(10));
     expect(await raftError(start())).toMatchObject({
       code: "ERR_MACHINE_MODULE",
@@ -119,7 +122,7 @@ test.each([
 
 test("changed options are named, and a higher version may replay the commands", async () => {
   const { module, edit, start } = appOf(inMemory(0));
-  await kill(await paid(start(ONE)));
+  await kill(await paid(start({ ...ONE, ...NO_SNAPSHOTS })));
   const changed = { ...ONE, machine: { module, options: { colour: "red" } } };
   expect((await raftError(start(changed))).message).toMatch(/the options of the state machine have changed/);
   edit(inMemory(0).replace("total = 0;", "total = 0; version = 1; appliesSince = 0;"));
@@ -142,7 +145,7 @@ test.each(["stop", "kill"])("one start with checkReplay: false accepts that code
 
 test.each(["has", "lacks"])("a minority that %s the old commands is left out and replaced", async (what) => {
   const { edit, start } = appOf(inMemory(0));
-  const first = await start();
+  const first = await start(NO_SNAPSHOTS);
   await totalsOf(first);
   const [behind, ...others] = first.peers;
   if (what === "lacks") await behind?.stop();
@@ -197,7 +200,7 @@ test("a new peer and a backup replay no command of other code that a start does 
 
 test("a backup is taken from a peer that has nothing to replay", async () => {
   const { edit, start } = appOf(inMemory(0));
-  const first = await paid(start());
+  const first = await paid(start(NO_SNAPSHOTS));
   await totalsOf(first);
   await first.peer("p2").snapshot();
   const [file, copy] = [join(temporaryFolder(), "backup"), join(temporaryFolder(), "copy")];

@@ -10,10 +10,10 @@ import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures
 
 const ONE = { peers: 1 } as const;
 
-/** A directory in which a release has accepted these payments, and was killed. */
+/** A directory in which a release has accepted these payments, and was killed before any snapshot. */
 async function killedAfter(release: Release, payments: number[], options = {}): Promise<string> {
   const directory = temporaryFolder();
-  const supervisor = await deploy(directory, release, options);
+  const supervisor = await deploy(directory, release, { snapshotEvery: 0, ...options });
   await pay(supervisor, ...payments);
   await kill(supervisor);
   return directory;
@@ -128,7 +128,7 @@ describe("with appliesSince", () => {
     await balanceOf(idle);
     await idle.stop();
     await (await deploy(directory, old, ONE)).stop();
-    const used = await deploy(directory, next, ONE);
+    const used = await deploy(directory, next, { ...ONE, snapshotEvery: 0 });
     await pay(used, 100);
     await kill(used);
     const { message } = await raftError(deploy(directory, old, ONE));
@@ -137,7 +137,7 @@ describe("with appliesSince", () => {
 
   test("a refusal names the oldest version, so that its advice works", async () => {
     const directory = await killedAfter({ version: 1 }, [100], ONE);
-    const second = await deploy(directory, { version: 2, appliesSince: 1 }, ONE);
+    const second = await deploy(directory, { version: 2, appliesSince: 1 }, { ...ONE, snapshotEvery: 0 });
     await pay(second, 100);
     await kill(second);
     const { message } = await raftError(deploy(directory, { version: 3, appliesSince: 3 }, ONE));

@@ -38,6 +38,8 @@ interface ClientRequestsOptions {
   /** The timestamp for the next entry. */
   readonly stamp: () => number;
   readonly policy: RequestPolicy;
+  /** See `ReplayCheck.holdsCommands`. */
+  readonly holdsCommands: () => boolean;
   /** Tells the clients of a change of leader, so that they know it before they get a refusal. */
   readonly announceLeader: () => void;
 }
@@ -51,7 +53,8 @@ export class ClientRequests {
   readonly #options: ClientRequestsOptions;
   /**
    * The commands that arrived during a leadership transfer. They are proposed if the transfer is aborted, and refused
-   * once this peer has stepped down. Refusing them earlier would make the client resend them here at once.
+   * once this peer has stepped down. Refusing them earlier would make the client resend them here at once. Commands wait
+   * here for the check of a replay too.
    */
   readonly #held: (readonly [client: number, request: Proposal])[] = [];
   #heldBytes = 0;
@@ -66,9 +69,9 @@ export class ClientRequests {
     return this.queries.waitsBeyond(this.#raft.commitIndex) || !this.pending.isEmpty;
   }
 
-  /** Whether commands are held for a leadership transfer that is over. */
+  /** Whether commands are held for a leadership transfer or a check that is over. */
   get canReleaseHeld(): boolean {
-    return this.#held.length > 0 && !this.#isHandingOver;
+    return this.#held.length > 0 && !this.#mustHold;
   }
 
   /** Proposes or refuses the held commands. Requires `canReleaseHeld`. */
@@ -77,13 +80,13 @@ export class ClientRequests {
     for (const [client, request] of this.#held.splice(0)) this.propose(client, request);
   }
 
-  /** Appends a batch of commands to the log, holds it during a leadership transfer, or refuses it. */
+  /** Appends a batch of commands to the log, holds it, or refuses it. */
   propose(client: number, request: Proposal): void {
     const { firstId, count, packed, notifyAppended } = request;
     const bytes = packed.byteLength - BATCH_HEADER_BYTES - count * ENTRY_HEADER_BYTES;
     const waiting = this.pending.bytes + this.#heldBytes;
     if (this.#raft.role === "leader" && this.#refuseIfFull(client, request, waiting, bytes)) return;
-    if (this.#held.length > 0 || this.#isHandingOver) {
+    if (this.#held.length > 0 || this.#mustHold) {
       this.#held.push([client, request]);
       this.#heldBytes += bytes;
       return;
@@ -129,8 +132,8 @@ export class ClientRequests {
     for (const id of refusedReads) this.#refuseRead(id);
   }
 
-  get #isHandingOver(): boolean {
-    return this.#raft.role === "leader" && !this.#raft.acceptsCommands;
+  get #mustHold(): boolean {
+    return this.#raft.role === "leader" && (!this.#raft.acceptsCommands || this.#options.holdsCommands());
   }
 
   /** Refuses a batch whose `more` bytes would exceed the limit, unless nothing else waits. @returns whether it did. */

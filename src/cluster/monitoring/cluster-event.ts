@@ -99,6 +99,11 @@ export type ClusterEvent =
     }
   /** The state machine failed to produce a snapshot. The previous one is kept, and the log continues to grow. */
   | { readonly type: "snapshot-failed"; readonly peer: PeerId; readonly error: RaftError }
+  /**
+   * The peer and `other` have got different results for the same commands of a state machine of your own; `error` is
+   * `ERR_DIVERGED`. Either may be wrong, and both keep running. It is emitted once for each pair of peers.
+   */
+  | { readonly type: "results-differ"; readonly peer: PeerId; readonly other: PeerId; readonly error: RaftError }
   /** With the `repair` option: the replacement of this peer has begun, has succeeded, or has failed or cannot begin, and will be retried. */
   | {
       readonly type: "repair";
@@ -174,6 +179,7 @@ export function eventOf(event: EventData): ClusterEvent {
     case "disk-full":
     case "directory-absent":
     case "snapshot-failed":
+    case "results-differ":
       return { ...event, error: fromErrorData(event.error) };
     default:
       return event;

@@ -22,6 +22,13 @@ export function* clusterProblems(cluster: ClusterCondition, overdueMs: number): 
     yield warning("peer-lagging", `The peer ${id} is more than ${formatDuration(LAG_MS)} behind`, advice);
   }
   yield* replayProblems(cluster);
+  for (const { peers, cause } of cluster.differences) {
+    const message = `The peers ${peers.join(" and ")} have got different results for the same commands`;
+    const advice =
+      "Their states may differ. Find the mistake with simulate, and deploy the fix. Then compare the peers with local " +
+      "queries, hand the leadership to one whose state is right, and replace those that differ from it.";
+    yield warning("results-differ", message, withCause(advice, cause));
+  }
   for (const [id, cause] of cluster.failedSnapshots) {
     const message = `The latest snapshot of the ${cluster.isHost ? "host" : "peer"} ${id} has failed`;
     // The cause is a text, since it may come from another process.

@@ -18,6 +18,7 @@ export type ProblemCode =
   | "peer-lagging"
   | "peer-damaged"
   | "peer-replaying"
+  | "results-differ"
   | "snapshot-failed"
   | "repair-failed"
   | "replacement-unfinished"

@@ -16,6 +16,13 @@ export interface Incidents {
   readonly failedSnapshots: ReadonlyMap<PeerId, string>;
   /** The peers that scrubbing has found fault with, and has left running. */
   readonly findings: ReadonlyMap<PeerId, string>;
+  /** The pairs of members whose results have differed. */
+  readonly differences: readonly Difference[];
+}
+
+interface Difference {
+  readonly peers: readonly PeerId[];
+  readonly cause: string;
 }
 
 /** Derives {@link Incidents} from events. Unlike a counter of the metrics, an incident ends with its cause. */
@@ -27,6 +34,7 @@ export class IncidentTracker {
   readonly #failedSnapshots = new Map<PeerId, string>();
   readonly #findings = { store: new Map<PeerId, string>(), state: new Map<PeerId, string>() };
   readonly #errors = [this.#failures, this.#failedRepairs, this.#failedSnapshots, ...Object.values(this.#findings)];
+  #differences: readonly Difference[] = [];
 
   /** @param now a monotonic clock, in milliseconds. */
   constructor(now: () => number) {
@@ -56,6 +64,9 @@ export class IncidentTracker {
       case "snapshot":
         if (!event.installed) this.#failedSnapshots.delete(peer);
         break;
+      case "results-differ":
+        this.#differences = [...this.#differences, { peers: [peer, event.other].sort(), cause: event.error.message }];
+        break;
       case "repair":
         if (event.stage !== "started")
           note(this.#failedRepairs, peer, event.stage === "done" ? undefined : event.error);
@@ -74,6 +85,7 @@ export class IncidentTracker {
   /** Call this when another supervisor has started the peers: the events that ended their incidents were not seen. */
   forgetPeers(): void {
     for (const errors of this.#errors) errors.clear();
+    this.#differences = [];
   }
 
   current(): Incidents {
@@ -83,6 +95,7 @@ export class IncidentTracker {
       failedRepairs: new Map(this.#failedRepairs),
       failedSnapshots: new Map(this.#failedSnapshots),
       findings: new Map([...this.#findings.state, ...this.#findings.store]),
+      differences: this.#differences,
     };
   }
 
@@ -94,6 +107,7 @@ export class IncidentTracker {
 
   #forget(peer: PeerId): void {
     for (const errors of this.#errors) errors.delete(peer);
+    this.#differences = this.#differences.filter(({ peers }) => !peers.includes(peer));
   }
 }
 

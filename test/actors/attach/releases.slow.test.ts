@@ -9,7 +9,7 @@ const start = (directory: string, release: Release) => share(directory, { peers:
 
 async function serving(release: Release) {
   const directory = await newDirectory();
-  const owner = await start(directory, release);
+  const owner = await share(directory, { peers: 1, machine: walletOf(release), snapshotEvery: 0 });
   await owner.propose(100, PATIENT);
   const refusalOf = async (next: Release) => (await raftError(start(directory, next))).message;
   return { directory, owner, refusalOf };

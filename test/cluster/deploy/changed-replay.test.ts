@@ -59,6 +59,27 @@ test("one start with checkReplay: false accepts the new results, even without a 
   expect(await countOf(options)).toBe(6);
 });
 
+test("a higher version that refuses an acknowledged command takes no new one, and can be rolled back", async () => {
+  const release = (version: number, limit: number) => {
+    const source = `export default class {
+      version = ${version}; appliesSince = 1; seats = 0;
+      apply(seats) { if (seats > ${limit}) throw new Error("too many"); return (this.seats += seats); }
+      query() { return this.seats; }
+      snapshot() { return Buffer.from(String(this.seats)); }
+      restore(chunks) { this.seats = Number(Buffer.concat([...chunks])); }
+    }`;
+    return { directory, machine: `data:text/javascript,${encodeURIComponent(source)}`, peers: 1, snapshotEvery: 0 };
+  };
+  const directory = temporaryFolder();
+  const first = await startCluster(release(1, 10));
+  await first.propose(8, PATIENT);
+  await first.stop();
+  const second = await Supervisor.start(release(2, 6));
+  const { message } = await raftError(second.propose(1, { timeoutMs: 2_000 })).finally(() => second.stop());
+  expect(message).toMatch(/other commands throw under version 2/);
+  expect(await countOf(release(1, 10))).toBe(8);
+});
+
 test("damaged evidence proves nothing", async () => {
   const { options, double } = await counted(1);
   const file = join(options.directory, "p1", "evidence");

@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { observeCommands } from "../../../src/actors/peer/command-observers.ts";
 import type { Evidence } from "../../../src/cluster/deploy/replay/evidence-file.ts";
 import { ReplayCheck } from "../../../src/cluster/deploy/replay/replay-check.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
@@ -41,10 +42,14 @@ function start(rules: Rules = {}, found?: Evidence, log: readonly Batch[] = LOG)
     id: "p1",
     found,
     replica,
-    log: { termAt: (index) => log[index - 1]?.term, batchesFrom: (index) => log.slice(index - 1) },
+    log: {
+      lastIndex: log.length,
+      termAt: (index) => log[index - 1]?.term,
+      batchesFrom: (index) => log.slice(index - 1),
+    },
     write: (evidence) => written.push(evidence),
   });
-  replica.observer = check;
+  observeCommands(replica, { replayCheck: check });
   const play = (batches = log) => {
     for (const batch of batches) replica.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex);
   };
@@ -89,6 +94,44 @@ describe("the comparison", () => {
     expect(replay(found, changing(2), log)).toThrow(/entries 1 to 6/);
   });
 
+  /** A counter that throws at these totals. */
+  const refusing = (version: number, ...totals: number[]): Rules => ({
+    version,
+    result(total) {
+      if (totals.includes(total)) throw new (version === 1 ? Error : RangeError)("refused");
+      return version === 1 ? total : { total };
+    },
+  });
+
+  test.each([
+    [[], [5]],
+    [[5], []],
+    [[5], [9]],
+  ])("a higher version must throw where the earlier did: %j, not %j", (before, after) => {
+    const found = evidenceOf(refusing(1, ...before));
+    expect(replay(found, refusing(2, ...before))).not.toThrow();
+    const message = expect.stringMatching(/entries 1 to 4 on p1.*version 2.*version 1.*checkReplay: false/);
+    expect(replay(found, refusing(2, ...after))).toThrow(
+      expect.objectContaining({ code: "ERR_MACHINE_MODULE", message }),
+    );
+  });
+
+  test("the evidence of a later version still has the failures of the earlier commands", () => {
+    const log = [...LOG, mark(5, markOf(2), 2), entry(6, pack(1), EntryKind.command, 2)];
+    const found = evidenceOf(refusing(2, 5), log);
+    for (const version of [2, 3]) {
+      expect(replay(found, refusing(version, 5), log)).not.toThrow();
+      expect(replay(found, refusing(version), log)).toThrow(/entries 1 to 6/);
+    }
+  });
+
+  test("the evidence of 0.3.0 counts for its own version only", () => {
+    const { failures: _, ...found } = evidenceOf(refusing(1, 5));
+    expect(replay(found, refusing(1, 5))).not.toThrow();
+    expect(replay(found, refusing(1))).toThrow(DIFFERS);
+    expect(replay(found, refusing(2, 5))).not.toThrow();
+  });
+
   test.each(["flotilla/version 1 1", ""])("the commands after an earlier build's mark %j do not count", (text) => {
     const log = [mark(1, text), ...COMMANDS, mark(5, markOf(1), 2), entry(6, pack(1), EntryKind.command, 2)];
     const found = evidenceOf({}, log);
@@ -117,7 +160,7 @@ describe("the comparison", () => {
     expect(replay(found, { factor: 2 })).not.toThrow("time zone");
   });
 
-  test.each([{ base: 1 }, { index: 5 }, { term: 2 }, { time: 1 }, { version: 0 }])(
+  test.each([{ base: 1 }, { index: 5 }, { term: 2 }, { time: 1 }, { version: 2 }])(
     "evidence with %o proves nothing and delays nothing",
     (stale) => {
       const { check, play } = start({ factor: 2 }, { ...evidenceOf(), ...stale });
@@ -153,6 +196,15 @@ describe("holding back", () => {
     expect([check.holdsSnapshots, check.wakeAt]).toEqual([false, Number.POSITIVE_INFINITY]);
   });
 
+  test("of commands applies to a higher version, which leaves the evidence to the earlier one", () => {
+    expect(start({}, evidenceOf()).check.holdsCommands).toBe(false);
+    const { check, play, written } = start({ version: 2 }, evidenceOf());
+    expect([check.holdsSnapshots, check.holdsCommands]).toEqual([true, true]);
+    play();
+    check.stop();
+    expect([check.holdsSnapshots, check.holdsCommands, written]).toEqual([false, false, []]);
+  });
+
   test("ends with an installed snapshot", () => {
     const { check } = start({}, evidenceOf());
     check.snapshotSaved(9, true);
@@ -172,14 +224,14 @@ describe("recording", () => {
 
   test("covers the commands since a snapshot began", () => {
     const recorded = (first: string) => {
-      const { check, play, written } = start({ result: (total) => (total === 2 ? first : total) });
+      const { check, play, written } = start({ result: (total) => (total === 2 ? JSON.parse(first) : total) });
       play(LOG.slice(0, 2));
       check.snapshotBegun();
       play(LOG.slice(2));
       check.snapshotSaved(2, false);
       return written;
     };
-    expect(recorded("one")).toMatchObject([{ base: 2, index: 4 }]);
-    expect(recorded("one")).toEqual(recorded("another"));
+    expect(recorded("1")).toMatchObject([{ base: 2, index: 4 }]);
+    expect([recorded("2"), recorded("throws")]).toEqual([recorded("1"), recorded("1")]);
   });
 });

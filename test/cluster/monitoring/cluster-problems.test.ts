@@ -46,6 +46,11 @@ test.each([
     "The data of the peer p1 has failed a check",
   ],
   [{ type: "snapshot-failed", error }, { type: "snapshot" }, "The latest snapshot of the peer p1 has failed"],
+  [
+    { type: "results-differ", other: "p2", error },
+    { ...removal(["p1", "p3"]), peer: "p2" },
+    "The peers p1 and p2 have got different results for the same commands",
+  ],
 ])("a problem lasts from %o until %o", (begin, end, message) => {
   const { after } = tracked();
   expect(after(begin, { type: "scrub", check: "store" }, { type: "repair", stage: "started" })).toEqual([message]);

@@ -6,7 +6,7 @@ import { writeBesideStore } from "../../directory/beside-store.ts";
 import { checkedText, isIntact } from "../../directory/checked-json.ts";
 
 const EVIDENCE_FILE = "evidence";
-/** Raise it whenever a field or the computation of a digest changes. Evidence of another format is ignored. */
+/** Raise it whenever the meaning of a field or the computation of a digest changes. Evidence of another format is ignored. */
 const FORMAT = 4;
 
 /** The outside inputs that a state machine can read without knowing it. */
@@ -27,6 +27,8 @@ export interface Evidence {
   readonly time: number;
   /** The digest of the results of that version's commands. */
   readonly results: number;
+  /** The digest of the indexes of the commands that threw, of any version. Missing if 0.3.0 has written the evidence. */
+  readonly failures?: number;
   readonly environment: Environment;
 }
 

@@ -1,29 +1,30 @@
 import { unlessThrown } from "../../../base/errors/thrown.ts";
-import type { Applied } from "../../../machine/apply.ts";
 import { mix } from "../../../machine/result-hash.ts";
 import type { ApplyContext } from "../../../machine/state-machine.ts";
 import type { Log } from "../../../raft/log.ts";
-import type { Replica, ReplicaObserver } from "../../replica/replica.ts";
+import type { Replica } from "../../replica/replica.ts";
 import type { Evidence } from "./evidence-file.ts";
-import { currentEnvironment, replayDifference } from "./replay-difference.ts";
-import { digestOutcome } from "./result-digest.ts";
+import { currentEnvironment, failureDifference, replayDifference } from "./replay-difference.ts";
 
 /*
  * A peer rebuilds its state by replaying the log from its snapshot, and Raft assumes that the replay repeats the first
  * run. A deploy can break that assumption without any error:
  *
  * 1. A deposit of 100 is entry 50. p1 takes a snapshot after it, while p2's last snapshot is that of entry 40.
- * 2. A deploy adds a fee of 1 to a module that `apply` imports, and does not raise `version`.
+ * 2. A deploy adds a fee of 1 to a package that `apply` imports, and does not raise `version`.
  * 3. p1 restores 100 from its snapshot. p2 replays entry 50, and has 99.
  *
  * Comparing the peers with each other is not enough, since peers that all replay entry 50 agree on 99. The hash of the
- * code misses imports and the time zone. So each peer compares its replay with its own earlier run, and ends if they
+ * code misses packages and the time zone. So each peer compares its replay with its own earlier run, and ends if they
  * differ.
  *
  * The evidence is the sum of a digest of each result with its index, from the last snapshot on. Only the commands of the
- * machine's own version count, since a later version may answer old commands differently. It is written a second after
- * a command, at each snapshot, and at a stop. The file is not flushed, so it counts only for the same store, version and
- * snapshot, and only if its last entry is in the log with the same term and time.
+ * machine's own version count, since a later version may answer old commands differently. But those must succeed or throw
+ * as they did, so a second sum covers the indexes of all commands that threw.
+ *
+ * The evidence is written a second after a command of the machine's own version, at each snapshot, and at a stop. The
+ * file is not flushed, so it counts only for the same store and snapshot, and only if its last entry is in the log with
+ * the same term and time.
  *
  * Invariant: until the comparison, the peer takes no automatic snapshot and keeps the evidence. So after a difference the
  * previous code can still rebuild the state from the same snapshot, and confirm the result.
@@ -43,22 +44,29 @@ export interface ReplayCheckOptions extends EvidenceOptions {
   readonly id: string;
   /** A replica that has been started from the store, and has applied nothing. */
   readonly replica: Replica;
-  readonly log: Pick<Log, "termAt" | "batchesFrom">;
+  readonly log: Pick<Log, "lastIndex" | "termAt" | "batchesFrom">;
+}
+
+/** The sums of this run up to an entry. The digest of a range of entries is the difference of two sums. */
+interface Sums {
+  readonly index: number;
+  readonly results: number;
+  readonly failures: number;
 }
 
 /** Records evidence of what a state machine in memory has computed, and compares the next replay with that evidence. */
-export class ReplayCheck implements ReplicaObserver {
+export class ReplayCheck {
   readonly #options: ReplayCheckOptions;
   /** The evidence that the replay has yet to reach. */
   #expected: Evidence | undefined;
-  /** The sum of the digests of all results in this run. The digest of a range of entries is the difference of two sums. */
-  #sum = 0;
-  /** The last entry of the durable snapshot and the sum at that entry, and the same for the snapshot in progress. */
-  #base: { readonly index: number; readonly sum: number };
-  #nextBase = { index: 0, sum: 0 };
-  /** The term of the last command. Its version mark decides whether its commands count. */
-  #term = { number: -1, counts: false };
-  /** The last command that counts. */
+  #results = 0;
+  #failures = 0;
+  /** The sums at the last entry of the durable snapshot, and of the snapshot in progress. */
+  #base: Sums;
+  #nextBase = this.#sumsAt(0);
+  /** The term of the last command, and whether its version mark has a hash. */
+  #term = { number: -1, hasHash: false };
+  /** The last command whose result counts. */
   #lastCommand = 0;
   /** The last entry that the evidence on disk covers. */
   #recorded = 0;
@@ -67,7 +75,7 @@ export class ReplayCheck implements ReplicaObserver {
   constructor(options: ReplayCheckOptions) {
     const { found, replica } = options;
     this.#options = options;
-    this.#base = { index: replica.lastApplied, sum: 0 };
+    this.#base = this.#sumsAt(replica.lastApplied);
     // If the log cannot be read, the replay reports that.
     if (found !== undefined && unlessThrown(() => this.#isReplayed(found))) this.#expected = found;
   }
@@ -77,15 +85,30 @@ export class ReplayCheck implements ReplicaObserver {
     return this.#expected !== undefined;
   }
 
+  /**
+   * Whether a leader must hold new commands until the comparison. One of a higher version would bar the return to the
+   * previous code.
+   */
+  get holdsCommands(): boolean {
+    const { replica, log } = this.#options;
+    const expected = this.#expected;
+    return expected !== undefined && expected.version < replica.declaration.version && expected.index <= log.lastIndex;
+  }
+
   /** When `continue` must be called. */
   get wakeAt(): number {
     return this.#recordAt;
   }
 
-  executed(outcome: Applied, { index, term }: ApplyContext): void {
-    if (term !== this.#term.number) this.#term = { number: term, counts: this.#isOwnMarkInForce };
-    if (!this.#term.counts) return;
-    this.#sum = (this.#sum + mix(mix(0, index), digestOutcome(outcome))) | 0;
+  /** @param digest the `digestOutcome` of the command. */
+  executed(digest: number, hasThrown: boolean, { index, term, version }: ApplyContext): void {
+    const { replica } = this.#options;
+    if (term !== this.#term.number) this.#term = { number: term, hasHash: replica.applied.commandCode !== undefined };
+    // A mark without a hash is of an earlier build, which has tolerated commands that cannot be repeated exactly.
+    if (!this.#term.hasHash) return;
+    if (hasThrown) this.#failures = (this.#failures + mix(mix(0, index), index)) | 0;
+    if (version !== replica.declaration.version) return;
+    this.#results = (this.#results + mix(mix(0, index), digest)) | 0;
     this.#lastCommand = index;
   }
 
@@ -96,13 +119,13 @@ export class ReplayCheck implements ReplicaObserver {
 
   /** Call it when the state is frozen for a snapshot. */
   snapshotBegun(): void {
-    this.#nextBase = { index: this.#options.replica.lastApplied, sum: this.#sum };
+    this.#nextBase = this.#sumsAt(this.#options.replica.lastApplied);
   }
 
   /** Call it when a snapshot is durable. The next replay begins after it, so the evidence on disk is stale. */
   snapshotSaved(index: number, installed: boolean): void {
     if (installed) {
-      this.#base = { index, sum: this.#sum };
+      this.#base = this.#sumsAt(index);
       this.#expected = undefined;
     } else if (index === this.#nextBase.index) this.#base = this.#nextBase;
     if (!this.holdsSnapshots) this.#record();
@@ -119,28 +142,34 @@ export class ReplayCheck implements ReplicaObserver {
     if (this.#hasUnrecorded) this.#record();
   }
 
-  /** A mark without a hash is of an earlier build, which has tolerated commands that cannot be repeated exactly. */
-  get #isOwnMarkInForce(): boolean {
-    const { applied, declaration } = this.#options.replica;
-    return applied.commandVersion === declaration.version && applied.commandCode !== undefined;
+  #sumsAt(index: number): Sums {
+    return { index, results: this.#results, failures: this.#failures };
   }
 
   get #hasUnrecorded(): boolean {
     return !this.holdsSnapshots && this.#lastCommand > this.#recorded;
   }
 
-  /** Whether this run replays the entries of the evidence: from the same snapshot, in the same log and version. */
-  #isReplayed({ version, base, index, term, time }: Evidence): boolean {
+  /** Whether this run replays the entries of the evidence: from the same snapshot, and in the same log. */
+  #isReplayed({ version, failures, base, index, term, time }: Evidence): boolean {
     const { replica, log } = this.#options;
-    if (version !== replica.declaration.version || base !== this.#base.index || index <= base) return false;
+    const own = replica.declaration.version;
+    const isComparable = version === own || (version < own && failures !== undefined);
+    if (!isComparable || base !== this.#base.index || index <= base) return false;
     return log.termAt(index) === term && log.batchesFrom(index, 1)[0]?.time === time;
   }
 
   #compare(expected: Evidence): void {
     const { id, replica } = this.#options;
+    const { version } = replica.declaration;
     // A leader may have overwritten the entry since the start, if the other peers had lost it.
-    const isSameLog = this.#lastCommand > 0 && replica.lastTime === expected.time;
-    if (isSameLog && this.#sum !== expected.results) throw replayDifference(id, expected);
+    const isSameLog = replica.lastTime === expected.time;
+    const hasOtherFailures = this.#failures !== (expected.failures ?? this.#failures);
+    if (isSameLog && version > expected.version) {
+      if (hasOtherFailures) throw failureDifference(id, expected, version);
+    } else if (isSameLog && this.#lastCommand > 0) {
+      if (hasOtherFailures || this.#results !== expected.results) throw replayDifference(id, expected);
+    }
     this.#expected = undefined;
     // A requested snapshot may have made the evidence on disk stale.
     if (isSameLog && expected.base === this.#base.index) this.#recorded = expected.index;
@@ -152,7 +181,8 @@ export class ReplayCheck implements ReplicaObserver {
     this.#recorded = index;
     this.#recordAt = Number.POSITIVE_INFINITY;
     const entries = { base: this.#base.index, index, term: log.termAt(index) ?? 0, time };
-    const results = (this.#sum - this.#base.sum) | 0;
-    write({ version: declaration.version, ...entries, results, environment: currentEnvironment() });
+    const results = (this.#results - this.#base.results) | 0;
+    const failures = (this.#failures - this.#base.failures) | 0;
+    write({ version: declaration.version, ...entries, results, failures, environment: currentEnvironment() });
   }
 }

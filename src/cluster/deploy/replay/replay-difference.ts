@@ -27,6 +27,19 @@ export function replayDifference(id: string, { base, index, version, environment
   return new RaftError("ERR_MACHINE_MODULE", sentences.join(". "));
 }
 
+/** The error that ends a peer whose replay under a higher version has failed for other commands than this evidence. */
+export function failureDifference(id: string, evidence: Evidence, version: number): RaftError {
+  const { base, index, environment } = evidence;
+  const problem =
+    `in the replay of entries ${base + 1} to ${index} on ${id}, other commands throw under version ${version} of the ` +
+    `state machine than under version ${evidence.version}`;
+  const advice =
+    "A replayed command must succeed or throw as it did, so keep the old rules where context.version is lower. Or start " +
+    "the previous code, and end it with stop(), which leaves nothing to replay (with snapshotEvery: 0, call snapshot() " +
+    "first). To accept the new outcomes, start once with checkReplay: false";
+  return new RaftError("ERR_MACHINE_MODULE", [problem, ...changesSince(environment), advice].join(". "));
+}
+
 /** A sentence for each outside input that is known to have changed. */
 function changesSince(before: Environment): string[] {
   const after = currentEnvironment();

@@ -414,6 +414,12 @@ function ofEvent(event: PlainEvent): Explanation {
         why: "The previous snapshot is kept, and the log keeps growing.",
         rule,
       };
+    case "results-differ":
+      return {
+        text: `has other results than ${event["other"]}`,
+        why: "The same commands must give the same results on every peer.",
+        rule,
+      };
     case "note":
       return { text: String(event["text"]), why: "The test did this to the cluster.", rule: "" };
     case "broken":
