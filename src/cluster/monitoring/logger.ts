@@ -123,6 +123,8 @@ function toLine(event: ClusterEvent): Line | undefined {
     }
     case "snapshot-failed":
       return { level: "warn", message: `${event.peer} could not take a snapshot: ${event.error.message}` };
+    case "results-differ":
+      return { level: "error", message: `${event.error.code}: ${event.error.message}` };
     case "repair": {
       const { peer, stage, replacement, kept, error } = event;
       if (stage === "started")
