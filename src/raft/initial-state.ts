@@ -42,12 +42,14 @@ export function initialState(
 ): State {
   const { snapshot, applied, configuration } = stored;
   const index = snapshot?.index ?? log.firstIndex;
+  const { minStateIndex = 0 } = options;
   return {
     options,
     snapshot,
     readChunk,
     isBuilding: false,
     incoming: undefined,
+    awaitedState: Math.max(snapshot?.index ?? 0, applied?.index ?? 0) < minStateIndex ? minStateIndex : 0,
     chunks: [],
     completed: undefined,
     restore: undefined,

@@ -82,7 +82,8 @@ export interface AppendEntriesReply {
   readonly matchIndex: number;
   /**
    * On failure, a hint where the leader should probe next (end of §5.3): the first entry of `conflictTerm` in the
-   * follower's log, or the index after its last entry if the log is too short.
+   * follower's log, or the index after its last entry if the log is too short. On success 0, unless the follower's state
+   * is stale: it then awaits a snapshot that includes this entry.
    */
   readonly conflictIndex: number;
   /** On failure, the term of the follower's entry at `prevLogIndex`, or -1 if it has no such entry. */

@@ -105,6 +105,11 @@ export interface RaftOptions {
   readonly noopData?: string | undefined;
   /** The earliest time of that no-op, in wall-clock milliseconds. Default 0: it has the time of the previous entry. */
   readonly noopTime?: number | undefined;
+  /**
+   * If the stored state ends before this entry, it is stale: applying the log to it would not give the state of the other
+   * peers. See `Raft.isStale`. At least one voter's state must not be stale. Default 0.
+   */
+  readonly minStateIndex?: number | undefined;
   readonly random: Random;
   /**
    * Called with each batch that the log evicts from memory, so that its buffer can be reused. Effects that the caller
@@ -198,6 +203,7 @@ const TYPES = {
   incarnation: NUMBER,
   noopData: STRING,
   noopTime: NUMBER,
+  minStateIndex: NUMBER,
   random: required(v.function("a function, such as seededRandom(1)")),
   onEvicted: FUNCTION,
 };

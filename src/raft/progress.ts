@@ -1,5 +1,5 @@
 import type { PeerId } from "./message.ts";
-import type { SnapshotInfo } from "./snapshot-info.ts";
+import { replacesStale, type SnapshotInfo } from "./snapshot-info.ts";
 
 /** The maximum number of unacknowledged read rounds per follower. Beyond that, further rounds skip the follower. */
 const MAX_OPEN_ROUNDS = 16;
@@ -37,11 +37,13 @@ export class Progress {
    * - `replicate`: the logs match up to `matchIndex`. Messages are pipelined up to the in-flight limits, and
    *   `nextIndex` runs ahead of `matchIndex`. A lost message causes a later one to be rejected, which leads back to
    *   `probe`.
-   * - `snapshot`: the next entry was compacted. The follower is sent a snapshot, one run of chunks at a time.
+   * - `snapshot`: the next entry was compacted, or the follower's state is stale. It is sent a snapshot, one run of chunks at a time.
    */
   state: "probe" | "replicate" | "snapshot" = "probe";
   /** The snapshot that is being sent. Set in state `snapshot` only. */
   pendingSnapshot: PendingSnapshot | undefined;
+  /** The entry that a snapshot must include to replace the follower's stale state. 0 if it has reported none. */
+  awaitedState = 0;
   /** In `probe` and `snapshot`: whether sending is paused until a reply arrives or the next heartbeat is due. */
   isPaused = false;
   /** The follower's incarnation. A restart loses all messages that were in flight to the previous one. */
@@ -136,7 +138,8 @@ export class Progress {
     this.nextIndex = Math.max(this.nextIndex, matchIndex + 1);
     if (this.state !== "replicate") {
       // Sending continues until the follower has everything that the snapshot covers.
-      if (this.pendingSnapshot !== undefined && matchIndex < this.pendingSnapshot.snapshot.index) return;
+      const pending = this.pendingSnapshot?.snapshot.index ?? 0;
+      if (matchIndex < pending || replacesStale(pending, this.awaitedState)) return;
       this.state = "replicate";
       this.pendingSnapshot = undefined;
       this.isPaused = false;

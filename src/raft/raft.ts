@@ -45,8 +45,16 @@ import { becomeFollower } from "./role.ts";
 import { completeSnapshot, onInstallSnapshot, onInstallSnapshotReply, stageChunk } from "./snapshot.ts";
 import type { SnapshotInfo } from "./snapshot-info.ts";
 import type { LogHold } from "./snapshot-tail.ts";
+import { awaitedSnapshot, isStale } from "./stale-state.ts";
 import { currentTerm, isLeader, type Role, resetElectionTimer, type State } from "./state.ts";
-import { acceptsCommands, continueTransfer, retryTransfer, stepDownIfRemoved, transferLeadership } from "./transfer.ts";
+import {
+  acceptsCommands,
+  continueTransfer,
+  retryTransfer,
+  stepDownIfRemoved,
+  transferIfStale,
+  transferLeadership,
+} from "./transfer.ts";
 
 /** The position of proposed entries in the log. */
 export interface Appended {
@@ -153,12 +161,25 @@ export class Raft {
     return snapshot === undefined && !log.beginsAsNew && (configurations.latest.learners?.length ?? 0) > 0;
   }
 
+  /**
+   * Whether this peer's state awaits its replacement; see the option `minStateIndex`. The caller must apply no entry until
+   * the effects have a `restore` after which this is false.
+   */
+  get isStale(): boolean {
+    return isStale(this.#state);
+  }
+
+  /** The entry that stale followers need in a snapshot of this leader, which the caller should then take. 0 if none do. */
+  get awaitedSnapshot(): number {
+    return awaitedSnapshot(this.#state);
+  }
+
   /** The peer to which this leader is transferring its leadership, if it is. */
   get transferTarget(): PeerId | undefined {
     return this.#state.leadership?.leaderTransfer?.to;
   }
 
-  /** Whether `propose` would append: this peer leads, and is neither transferring its leadership nor removing itself. */
+  /** Whether `propose` would append: this peer leads, and is not stale, transferring its leadership or removing itself. */
   get acceptsCommands(): boolean {
     return acceptsCommands(this.#state);
   }
@@ -179,7 +200,7 @@ export class Raft {
   /** Whether the leader is sending its snapshot to this peer. Taking a local snapshot now would discard its chunks. */
   get isReceivingSnapshot(): boolean {
     const { incoming, leader, commitIndex } = this.#state;
-    return incoming !== undefined && incoming.from === leader && incoming.info.index > commitIndex;
+    return incoming !== undefined && incoming.from === leader && (incoming.info.index > commitIndex || this.isStale);
   }
 
   get commitIndex(): number {
@@ -499,6 +520,7 @@ export class Raft {
         state.leadership.roundWanted = false;
       }
       replicate(state);
+      transferIfStale(state);
       continueTransfer(state);
       stepDownIfRemoved(state);
     }

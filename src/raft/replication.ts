@@ -10,6 +10,7 @@ import { isQuorum } from "./quorum.ts";
 import { acknowledgeRound, beginRound, knowsCommit, resendForwarded } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
 import { sendChunks } from "./snapshot.ts";
+import { hasAwaitedSnapshot, isStale } from "./stale-state.ts";
 import type { LeaderState, State } from "./state.ts";
 import { currentTerm, isLeader, replyToAppend, resetElectionTimer, votersOf } from "./state.ts";
 
@@ -107,7 +108,8 @@ export function replicate(state: LeaderState): void {
   const { majorityFirstMs = 0 } = state.options;
   let hasDeferred = false;
   for (const progress of leadership.progress.values()) {
-    const mayBeBehind = progress.state !== "replicate" || progress.nextIndex <= log.lastIndex;
+    const mayBeBehind =
+      progress.state !== "replicate" || progress.nextIndex <= log.lastIndex || progress.awaitedState > 0;
     if (mayBeBehind && majorityFirstMs > 0 && isSpare(state, progress)) {
       hasDeferred = true;
       leadership.deferredAt = Math.min(leadership.deferredAt, clock + majorityFirstMs);
@@ -145,14 +147,16 @@ function sendEntries(state: LeaderState, progress: Progress): boolean {
   // An empty learner begins with the snapshot even if the log is complete. The state machine's code may have changed
   // since, and replaying the earlier commands with it would give another state.
   const isEmpty = isLearner && progress.nextIndex <= Math.min(2, state.snapshot?.index ?? 0);
-  if (progress.state !== "snapshot" && (hasOtherStart || isEmpty || log.termAt(progress.nextIndex - 1) === undefined)) {
+  const needsState = hasOtherStart || isEmpty || hasAwaitedSnapshot(state, progress);
+  if (progress.state !== "snapshot" && (needsState || log.termAt(progress.nextIndex - 1) === undefined)) {
     invariant(
       state.snapshot !== undefined,
       () => `entry ${progress.nextIndex - 1} was compacted, but there is no snapshot`,
     );
     progress.becomeSnapshot(state.snapshot);
   }
-  if (progress.state === "snapshot") return progress.hasCapacity(1, 1) && sendChunks(state, progress);
+  if (progress.state === "snapshot")
+    return !isStale(state) && progress.hasCapacity(1, 1) && sendChunks(state, progress);
   // A voter with an open promotion from an earlier term needs the learner's vote. If only the learner had an entry of
   // this term, it would refuse that vote and not campaign either, and no peer could succeed this leader.
   if (isLearner && !knowsCommit(state)) return false;
@@ -214,6 +218,7 @@ export function onAppendEntriesReply(state: State, from: PeerId, message: Append
       matchIndex <= lastIndex,
       () => `${from} acknowledges entry ${matchIndex} of a log that ends at ${lastIndex}`,
     );
+    progress.awaitedState = message.conflictIndex;
     progress.matched(matchIndex);
     progress.measureLap(lastIndex, now);
     advanceCommit(state, now);
@@ -282,7 +287,7 @@ export function onAppendEntries(state: State, from: PeerId, message: AppendEntri
     success: true,
     prevLogIndex,
     matchIndex,
-    conflictIndex: 0,
+    conflictIndex: state.awaitedState,
     conflictTerm: -1,
   });
 }

@@ -4,7 +4,7 @@ import type { InstallSnapshot, InstallSnapshotReply, PeerId } from "./message.ts
 import type { Progress } from "./progress.ts";
 import { acknowledgeRound } from "./reads.ts";
 import { becomeFollower } from "./role.ts";
-import { isStreamed, type SnapshotInfo } from "./snapshot-info.ts";
+import { isStreamed, replacesStale, type SnapshotInfo } from "./snapshot-info.ts";
 import { compactionIndex, type LogHold } from "./snapshot-tail.ts";
 import { currentTerm, isLeader, type LeaderState, resetElectionTimer, type State, sendAfterSave } from "./state.ts";
 
@@ -122,7 +122,9 @@ export function onInstallSnapshotReply(state: State, from: PeerId, message: Inst
   progress.lastContact = now;
   acknowledgeRound(state, progress, message.round);
   if (message.installed) {
-    progress.matched(message.lastIncludedIndex);
+    if (replacesStale(message.lastIncludedIndex, progress.awaitedState)) progress.awaitedState = 0;
+    // A follower whose state was stale may have acknowledged later entries already.
+    progress.matched(Math.max(message.lastIncludedIndex, progress.state === "snapshot" ? progress.matchIndex : 0));
     advanceCommit(state, now);
   } else if (progress.pendingSnapshot?.snapshot.index === message.lastIncludedIndex) {
     progress.chunksAcknowledged(progress.pendingSnapshot, message.nextChunk);
@@ -187,20 +189,26 @@ function receiveChunk(state: State, from: PeerId, message: InstallSnapshot): voi
  * must then be kept, and an old snapshot must not reset the state.
  */
 function alreadyHas(state: State, lastIncludedIndex: number, lastIncludedTerm: number): boolean {
+  if (replacesStale(lastIncludedIndex, state.awaitedState)) return false;
   if (lastIncludedIndex <= state.commitIndex) return true;
   if (state.log.termAt(lastIncludedIndex) !== lastIncludedTerm) return false;
   state.commitIndex = lastIncludedIndex;
   return true;
 }
 
-/** Discards the log and restores the state machine from the snapshot (Figure 13, rules 7 and 8). */
+/** Restores the state machine from the snapshot, and discards a log that lacks its last entry (Figure 13, rules 6 to 8). */
 function install(state: State, info: SnapshotInfo): void {
   state.incoming = undefined;
   state.snapshot = info;
   state.completed = info;
   state.restore = info;
+  if (replacesStale(info.index, state.awaitedState)) state.awaitedState = 0;
+  state.commitIndex = Math.max(state.commitIndex, info.index);
+  if (state.log.termAt(info.index) === info.term) {
+    state.configurations.compactedTo(info.index);
+    return;
+  }
   state.configurations.resetTo(info);
   state.log.resetTo(info);
   state.durableIndex = info.index;
-  state.commitIndex = info.index;
 }

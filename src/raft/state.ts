@@ -85,6 +85,8 @@ export interface State {
   isBuilding: boolean;
   /** Followers: the snapshot that the leader is sending, and the next chunk expected. */
   incoming: IncomingSnapshot | undefined;
+  /** The option `minStateIndex` while this peer's state is stale, and otherwise 0; see stale-state.ts. */
+  awaitedState: number;
 
   /** What only a leader has. Undefined in the other roles. */
   leadership: Leadership | undefined;

@@ -2,6 +2,7 @@ import { isCaughtUp, type Refusal } from "./membership.ts";
 import type { PeerId } from "./message.ts";
 import { sendDeferred } from "./replication.ts";
 import { becomeFollower } from "./role.ts";
+import { isStale } from "./stale-state.ts";
 import type { LeaderState, State } from "./state.ts";
 import { currentTerm, isLeader, isVoter, matchIndexOf, others, sendAfterSave, votersOf } from "./state.ts";
 
@@ -25,9 +26,19 @@ export function transferLeadership(state: State, to: PeerId | undefined, now: nu
   return undefined;
 }
 
-/** Whether a leader accepts commands. It does not while a successor must catch up with its log. */
+/** Whether a leader accepts commands. It does not while a successor must catch up with its log, or its state is stale. */
 export function acceptsCommands(state: State): boolean {
-  return isLeader(state) && state.leadership.leaderTransfer === undefined && isVoter(state);
+  return isLeader(state) && state.leadership.leaderTransfer === undefined && isVoter(state) && !isStale(state);
+}
+
+/** A leader whose state is stale begins a transfer once a voter whose state is not has its whole log. */
+export function transferIfStale(state: LeaderState): void {
+  if (!isStale(state)) return;
+  const successor = others(state).find((voter) => {
+    const progress = state.leadership.progress.get(voter);
+    return progress?.matchIndex === state.log.lastIndex && progress.awaitedState === 0;
+  });
+  if (successor !== undefined) transferLeadership(state, successor, state.clock);
 }
 
 /** Sends TimeoutNow once the target has the whole log. */

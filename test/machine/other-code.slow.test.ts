@@ -143,7 +143,7 @@ test.each(["stop", "kill"])("one start with checkReplay: false accepts that code
   expect((await raftError(start(options))).code).toBe("ERR_MACHINE_MODULE");
 });
 
-test.each(["has", "lacks"])("a minority that %s the old commands is left out and replaced", async (what) => {
+test.each(["has", "lacks"])("a minority that %s the old commands gets the others' state", async (what) => {
   const { edit, start } = appOf(inMemory(0));
   const first = await start(NO_SNAPSHOTS);
   await totalsOf(first);
@@ -154,8 +154,8 @@ test.each(["has", "lacks"])("a minority that %s the old commands is left out and
   for (const peer of others) await peer.snapshot();
   await kill(first);
   edit(inMemory(10));
-  const second = await start({ repair: true });
-  await expect.poll(() => second.peers.map(({ id }) => id), { timeout: 60_000 }).not.toContain("p1");
+  const second = await start();
+  await allUp(second);
   expect(await totalsOf(second)).toEqual([100, 100, 100]);
 });
 

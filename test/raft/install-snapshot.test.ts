@@ -59,6 +59,27 @@ const replyOf = (sent: readonly Outgoing[]): InstallSnapshotReply => {
 };
 const range = ({ raft: { log } }: Peer) => [log.firstIndex, log.lastIndex];
 
+describe("a follower whose state is stale", () => {
+  const stale = () => new Peer("a", Disk.holding(THREE, [1, 1, 1, 1], 1), { minStateIndex: 3 });
+  const heartbeat = appendEntries({ term: 2, prevLogIndex: 5, prevLogTerm: 1 });
+
+  it("asks for a snapshot, installs it although its log has the entry, and keeps the later entries", () => {
+    const peer = stale();
+    expect(peer.receive("b", heartbeat)).toMatchObject([{ message: { success: true, conflictIndex: 3 } }]);
+    new Made(3, 1).deliver(peer);
+    expect([peer.installs, peer.raft.isStale, peer.raft.log.lastIndex]).toEqual([1, false, 5]);
+    expect(peer.receive("b", heartbeat)).toMatchObject([{ message: { success: true, conflictIndex: 0 } }]);
+    peer.restart();
+    expect([peer.raft.isStale, peer.raft.log.lastIndex]).toEqual([false, 5]);
+  });
+
+  it("stays so after an earlier snapshot", () => {
+    const peer = stale();
+    new Made(2, 1).deliver(peer);
+    expect(peer.raft.isStale).toBe(true);
+  });
+});
+
 describe("Figure 13, the follower: chunks", () => {
   it("each is answered with the number of the next missing one, and the last one with: installed", () => {
     const peer = follower([1, 1]);

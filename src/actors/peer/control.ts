@@ -1,3 +1,4 @@
+import type { OneState } from "../../cluster/deploy/one-state.ts";
 import type { Parent } from "../../cluster/threads/parent.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
 import type { PeerControl } from "../shared/protocol.ts";
@@ -13,6 +14,8 @@ export class Control {
   readonly #started = Promise.withResolvers<number | undefined>();
   /** Resolves when the peer may send to other peers, with the `previous` of that message. */
   readonly started = this.#started.promise;
+  /** Set when `started` resolves. */
+  oneState: OneState | undefined;
   minLogToCampaign: LogEnd | undefined;
   lastRoster: (PeerControl & { kind: "roster" }) | undefined;
   /** Set when the peer runs. Earlier messages are dropped. */
@@ -24,8 +27,10 @@ export class Control {
 
   handle(message: PeerControl): void {
     if (message.kind === "roster") this.lastRoster = message;
-    if (message.kind === "enable-network") this.#started.resolve(message.previous);
-    else if (message.kind === "min-log-to-campaign") this.minLogToCampaign = message.minLog;
+    if (message.kind === "enable-network") {
+      this.oneState = message.oneState;
+      this.#started.resolve(message.previous);
+    } else if (message.kind === "min-log-to-campaign") this.minLogToCampaign = message.minLog;
     else this.onMessage?.(message);
   }
 }

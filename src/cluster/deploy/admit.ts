@@ -1,22 +1,11 @@
 import type { RaftError } from "../../base/errors/errors.ts";
-import type { Declaration } from "../../machine/versions.ts";
 import { checkCode } from "./code-check.ts";
 import { checkNames } from "./name-check.ts";
+import { sourceOf, withStateOf } from "./one-state.ts";
+import type { Release } from "./release.ts";
 import { checkVersions, type StoredVersions } from "./version-check.ts";
 
 // The one decision of a deploy. README.md has its table.
-
-/** A user's state machine that is about to start. */
-export interface Release {
-  readonly machine: Declaration;
-  /**
-   * Whether commands that other code has accepted under the same version are refused. False with `checkReplay: false`,
-   * and for a process that attaches, since the owner's stop may leave nothing to replay before that takes over.
-   */
-  readonly checksCode: boolean;
-  /** Whether the data of a machine with other names is refused. No stop cures that. Default: `checksCode`. */
-  readonly checksNames?: boolean | undefined;
-}
 
 /** The terms on which a release may start. */
 export interface Admission {
@@ -33,6 +22,6 @@ export interface Admission {
 export function admit(release: Release, stores: readonly StoredVersions[], voters = stores.length): Admission {
   if (release.checksNames ?? release.checksCode) checkNames(release.machine, stores);
   const admission = checkVersions(release.machine, stores);
-  if (release.checksCode) checkCode(release.machine, stores, voters);
+  if (release.checksCode) checkCode(release.machine, withStateOf(sourceOf(release, stores), stores), voters);
   return admission;
 }

@@ -3,13 +3,15 @@ import type { Declaration } from "../../machine/versions.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { admit } from "./admit.ts";
 import { findOtherCode, leftOutError } from "./code-check.ts";
+import { type OneState, oneStateFor, sourceOf, withStateOf } from "./one-state.ts";
 import type { VersionReport } from "./stored-versions.ts";
 import { replaysVersion, type StoredVersions } from "./version-check.ts";
 
 /**
  * Checks a user's state machine against all stores of a starting cluster at once, before any peer may send. One store
  * with commands that the machine cannot apply refuses the whole start, while the previous release can still use it.
- * Commands of other code with the same version refuse only their stores, if the others have a majority.
+ * Commands of other code with the same version refuse only their stores, if the others have a majority, and not even
+ * those if another voter's state includes them; see one-state.ts.
  */
 export class VersionAdmission {
   readonly #warn: (warning: RaftError) => void;
@@ -17,6 +19,8 @@ export class VersionAdmission {
   readonly #stores = new Map<PeerId, StoredVersions>();
   /** What each peer's latest thread has found. */
   readonly #latest = new Map<PeerId, { readonly store: StoredVersions; readonly code: string }>();
+  /** Decided for a peer's first thread. A later one may find a state that this start has written. */
+  readonly #oneStates = new Map<PeerId, OneState>();
   #machine: Declaration | undefined;
   #previous: number | undefined;
 
@@ -80,6 +84,11 @@ export class VersionAdmission {
     return this.#previous;
   }
 
+  /** Call it after `admit`. Undefined for a built-in state machine, and if no voter's store had opened at the start. */
+  oneStateOf(name: PeerId): OneState | undefined {
+    return this.#oneStates.get(name);
+  }
+
   #admitCluster(machine: Declaration, voters: number, checksCode: boolean): number {
     const stores = [...this.#stores.values()];
     const { previous, warning } = admit({ machine, checksCode }, stores, voters);
@@ -90,11 +99,15 @@ export class VersionAdmission {
   #admitPeer(machine: Declaration, name: PeerId, checksCode: boolean): void {
     const latest = this.#latest.get(name);
     if (latest?.code !== machine.code) throw editedError(name);
-    if (!checksCode) return;
+    const release = { machine, checksCode };
+    const source = sourceOf(release, [...this.#stores.values()]);
     // Other code has logged nothing since the start, so the other stores of that time show all that a leader could send.
     const stores = [...new Map(this.#stores).set(name, latest.store).values()];
-    const other = findOtherCode(machine, stores).find(({ store }) => store === latest.store);
+    const others = checksCode ? findOtherCode(machine, withStateOf(source, stores)) : [];
+    const other = others.find(({ store }) => store.name === name);
     if (other !== undefined) throw leftOutError(machine, other);
+    if (source === undefined) return;
+    this.#oneStates.getOrInsertComputed(name, () => oneStateFor(release, latest.store, source, stores));
   }
 }
 

@@ -1,6 +1,7 @@
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import type { RaftError } from "../../../base/errors/errors.ts";
-import { type Admission, admit, type Release } from "../../../cluster/deploy/admit.ts";
+import { type Admission, admit } from "../../../cluster/deploy/admit.ts";
+import type { Release } from "../../../cluster/deploy/release.ts";
 import type { StoredVersions } from "../../../cluster/deploy/version-check.ts";
 import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
 import { withAdvice } from "../../../cluster/directory/advice.ts";

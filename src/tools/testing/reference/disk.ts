@@ -32,6 +32,7 @@ export function beginSave(server: Server, save: Save): void {
 
 /** Checks that a saved snapshot is complete, and consists of the chunks that were received. */
 function takeSnapshot(server: Server, { snapshot }: Save): void {
+  if (server.completed === undefined) server.replaceState?.();
   const { completed } = server;
   // A snapshot without chunks is the saved state of a durable state machine. It discards what was staged.
   const aside = completed?.info.chunks === 0 ? [] : server.aside;

@@ -113,6 +113,10 @@ export class Server {
     string,
     { readonly term: number; info: Snapshot | undefined; readonly chunks: Map<number, Bytes> }
   >();
+  /** The entry that a snapshot must include to replace a stale state. Infinity if the state is not stale. */
+  awaitedState: number;
+  /** Completes such a snapshot if the log holds its last entry. Only a save shows that it was installed. */
+  replaceState: (() => void) | undefined;
   /** The chunks that were saved, and belong to no complete snapshot yet. */
   aside: Bytes[] = [];
   /**
@@ -137,6 +141,9 @@ export class Server {
     this.durable = { ...stored.hardState, log: log.copy(), snapshot: stored.snapshot };
     // Entry 1, the configuration, is in all logs from the beginning, and so it is committed.
     this.commitIndex = Math.max(stored.snapshot?.index ?? 1, stored.applied?.index ?? 0);
+    const { minStateIndex = 0 } = options;
+    const stateIndex = Math.max(stored.snapshot?.index ?? 0, stored.applied?.index ?? 0);
+    this.awaitedState = stateIndex < minStateIndex ? minStateIndex : Number.POSITIVE_INFINITY;
     this.clock = now;
     this.noVoteBefore = stored.used && !options.coldStart ? now + options.electionMs[0] : Number.NEGATIVE_INFINITY;
   }

@@ -24,6 +24,9 @@ export function receiveInstallSnapshot(
   const covered = index <= server.commitIndex;
   const isInstalled = isCurrent && !covered && !holds && shown.commitIndex === index;
   if (isInstalled) install(server, from, message);
+  else if (isCurrent && holds && index >= server.awaitedState && isLastChunk(server, from, message)) {
+    server.replaceState = () => complete(server, from, message);
+  }
   server.owed.push({
     to: from,
     type: "InstallSnapshotReply",
@@ -82,12 +85,24 @@ function noteChunk(
   known.chunks.set(chunk, data);
 }
 
+function isLastChunk(server: Server, from: string, { lastIncludedIndex, chunk, data }: InstallSnapshot): boolean {
+  const chunks = server.received.get(chunksFrom(from, lastIncludedIndex))?.info?.chunks;
+  return chunks === 0 ? data.bytes === 0 : chunks === chunk + 1;
+}
+
 /** Figure 13, 6 to 8: the snapshot replaces the log. Only the index and the term of its last entry remain known. */
-function install(
+function install(server: Server, from: string, message: InstallSnapshot): void {
+  const info = complete(server, from, message);
+  server.log.resetTo(info);
+  server.dirtyFrom = info.index;
+}
+
+/** Checks that all chunks have arrived, and makes the snapshot the server's. */
+function complete(
   server: Server,
   from: string,
   { lastIncludedIndex: index, lastIncludedTerm: term, chunk: last, data }: InstallSnapshot,
-): void {
+): Snapshot {
   const { info, chunks = new Map() } = server.received.get(chunksFrom(from, index)) ?? {};
   demand(
     info !== undefined && info.index === index && info.term === term,
@@ -104,10 +119,11 @@ function install(
   for (let chunk = 0; chunk < count; chunk++) {
     demand(chunks.has(chunk), "installSnapshot", () => `chunk ${chunk} of the snapshot of ${index} has not arrived`);
   }
-  server.log.resetTo(info);
-  server.dirtyFrom = index;
+  if (index >= server.awaitedState) server.awaitedState = Number.POSITIVE_INFINITY;
+  server.replaceState = undefined;
   server.snapshot = info;
   server.completed = { info: { ...info, chunks: count }, chunks };
+  return info;
 }
 
 export function receiveInstallSnapshotReply(server: Server, from: string, message: InstallSnapshotReply): Permits {

@@ -243,6 +243,8 @@ export interface Start {
     readonly electionMs: readonly [number, number];
     readonly maxElectionBackoff?: number | undefined;
     readonly leaseMs?: number | undefined;
+    /** A stored state that ends before this entry is stale, and awaits a snapshot that includes it. */
+    readonly minStateIndex?: number | undefined;
     /** Whether, at some time since the peer's previous incarnation, no peer was running. */
     readonly coldStart?: boolean | undefined;
   };

@@ -23,11 +23,12 @@ export function endTransfer({ leadership, clock }: Server): void {
   leadership.transferUntil = undefined;
 }
 
-/** Checks a TimeoutNow: a leader that transfers its leadership or retires sends it to a voter with its whole log. */
+/** Checks a TimeoutNow: a leader that transfers its leadership, retires or is stale sends it to a voter with its whole log. */
 export function sendTimeoutNow(server: Server, to: string, { term }: TimeoutNow): void {
   const { leadership, log } = server;
+  const isStale = Number.isFinite(server.awaitedState);
   demand(
-    leadership?.term === term && (leadership.transferUntil !== undefined || mustRetire(server)),
+    leadership?.term === term && (leadership.transferUntil !== undefined || mustRetire(server) || isStale),
     "transfer",
     () => `it sends TimeoutNow in term ${term}, but has no leadership to hand over`,
   );

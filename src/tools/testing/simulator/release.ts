@@ -2,6 +2,7 @@ import { Intake } from "../../../actors/shared/intake.ts";
 import { invariant, RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { processWarning } from "../../../base/errors/process-warning.ts";
 import { admitKinds } from "../../../cluster/deploy/kind-check.ts";
+import type { OneState } from "../../../cluster/deploy/one-state.ts";
 import { takesStopSnapshot } from "../../../cluster/deploy/stop-rules.ts";
 import { scanVersions } from "../../../cluster/deploy/stored-versions.ts";
 import { VersionAdmission } from "../../../cluster/deploy/version-admission.ts";
@@ -31,8 +32,8 @@ export interface StoppedStore {
 
 /** What the rules of a start have decided about a deploy. */
 export interface Deployed extends Pick<FoundStore, "previousVersion"> {
-  /** See `DriverOptions.acceptsOtherCode`. */
-  readonly acceptsOtherCode: boolean;
+  /** See `VersionAdmission.oneStateOf`. */
+  readonly oneStateOf: (id: PeerId) => OneState | undefined;
   /** The peers that have commands of other code to replay, each with the error of its start. */
   readonly leftOut: ReadonlyMap<PeerId, RaftError>;
   /** See `VersionAdmission.replaysOwn`. */
@@ -103,7 +104,8 @@ export class Tenure {
     const [newest] = found.filter(({ id }) => !leftOut.has(id)).sort((one, other) => other.restoredAt - one.restoredAt);
     invariant(newest !== undefined, () => "a deploy has left all peers out");
     const { replaysOwn } = admission;
-    return { previousVersion, acceptsOtherCode: !checksCode, leftOut, replaysOwn, newest, codes };
+    const oneStateOf = (id: PeerId) => admission.oneStateOf(id);
+    return { previousVersion, oneStateOf, leftOut, replaysOwn, newest, codes };
   }
 
   /** The stores record no kinds, so those of this release stand for the record. */

@@ -108,7 +108,8 @@ class VirtualCluster extends BaseEngine {
       parse: parseMachine,
       stopPeers: (kill) => backend.deploys.stopPeers(kill),
       // The world's checker compares the results.
-      startPeers: (...deploy) => backend.deploys.startPeers(...deploy).then(() => ({ isSameCode: false, checksReplay: true })),
+      startPeers: (...deploy) =>
+        backend.deploys.startPeers(...deploy).then(() => ({ isSameCode: false, checksReplay: true })),
     });
     const following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
     this.#ending = clusterEnding(this.#watch, this, async () => {

@@ -103,13 +103,13 @@ export function redeploys(
       await expect(cluster.redeploy(wallet({ fee: 1 }), KILL)).rejects.toMatchObject(refusal(/options .* changed/));
     });
 
-    it("a peer that has missed the stop's snapshot is left out", async () => {
+    it("a peer that has missed the stop's snapshot gets the others' state", async () => {
       await using cluster = await start({ machine: wallet() });
       await depositOnAll(cluster, 10);
       await cluster.peer("p3").stop();
       await cluster.redeploy(wallet({ fee: 1 }));
-      expect((await deposit(cluster, 10)).result).toBe(19);
-      expect(await statesOf(cluster)).toEqual(["up", "up", "given-up"]);
+      await deposit(cluster, 10);
+      expect(await cluster.peer("p3").query("total", PATIENT)).toBe(19);
     });
 
     it.for([false, true])("migrates a durable state, with kill: %s", async (kill) => {
