@@ -31,12 +31,13 @@ export function acceptsCommands(state: State): boolean {
   return isLeader(state) && state.leadership.leaderTransfer === undefined && isVoter(state) && !isStale(state);
 }
 
-/** A leader whose state is stale begins a transfer once a voter whose state is not has its whole log. */
+/** A leader whose state is stale begins a transfer once a responsive voter whose state is not has its whole log. */
 export function transferIfStale(state: LeaderState): void {
   if (!isStale(state)) return;
   const successor = others(state).find((voter) => {
     const progress = state.leadership.progress.get(voter);
-    return progress?.matchIndex === state.log.lastIndex && progress.awaitedState === 0;
+    const isReady = progress?.matchIndex === state.log.lastIndex && progress.awaitedState === 0;
+    return isReady && isCaughtUp(state, progress, state.clock);
   });
   if (successor !== undefined) transferLeadership(state, successor, state.clock);
 }
