@@ -24,7 +24,10 @@ type Outwait = (peers: () => readonly PeerId[]) => Promise<void>;
  */
 export class FirstStart {
   readonly #outcome = Promise.withResolvers<void>();
-  /** Resolves once a majority of the voters is up. Rejects with the error of a failed peer once that has become impossible. */
+  /**
+   * Resolves once a majority of the voters is up, one of which has a state that is not stale. Rejects with the error of a
+   * failed peer once that has become impossible.
+   */
   readonly settled = this.#outcome.promise;
   readonly #peers: readonly PeerId[];
   /** What each peer's log says about the members. */
@@ -38,6 +41,7 @@ export class FirstStart {
   /** The wait for the other peers' migrations. */
   #wait: "not begun" | "pending" | "over" = "not begun";
   readonly #outwait: Outwait | undefined;
+  readonly #isStale: (peer: PeerId) => boolean;
   #isOver = false;
   /**
    * How many times in a row a peer may die before it is up. One more than the restart policy tolerates, so that the
@@ -53,13 +57,16 @@ export class FirstStart {
    * @param peers the recorded peers.
    * @param confirm given if the members may have changed. Then only a leader can tell who the voters are: it is called
    * when the first peer is up, and resolves with them.
+   * @param isStale whether a peer is known to await another's state; see cluster/deploy/one-state.ts.
    */
   constructor(
     peers: readonly PeerId[],
     restart: RestartSettings | false,
     confirm?: () => Promise<readonly PeerId[]>,
     outwait?: Outwait,
+    isStale: (peer: PeerId) => boolean = () => false,
   ) {
+    this.#isStale = isStale;
     this.#voters = confirm === undefined ? peers : undefined;
     this.#outwait = outwait;
     this.#peers = peers;
@@ -125,13 +132,24 @@ export class FirstStart {
       }, this.#outcome.reject);
     }
     if (this.#voters !== undefined && isQuorum(this.#voters, (peer) => this.#up.has(peer))) {
-      this.#succeedOrWait();
+      const sources = this.#voters.filter((peer) => this.#peers.includes(peer) && !this.#isStale(peer));
+      if (sources.length === 0 || sources.some((peer) => this.#up.has(peer))) this.#succeedOrWait();
+      else this.#refuseIfFailed(sources);
       return;
     }
     const voters = this.#voters ?? this.#latestVoters();
     const isPossible = (peer: PeerId) => this.#peers.includes(peer) && !this.#failed.has(peer);
     if (voters === undefined || isQuorum(voters, isPossible)) return;
     this.#outcome.reject(fromErrorData(withWayBack(this.#refusal(voters), [...this.#migrated], voters)));
+  }
+
+  /** The voters that are up are all stale, so they can serve no call without one of these peers. */
+  #refuseIfFailed(sources: readonly PeerId[]): void {
+    const reasons = sources.flatMap((peer) => this.#failed.get(peer) ?? []);
+    const reason = reasons.find((one) => !isLoss(one)) ?? reasons[0];
+    if (reason === undefined || reasons.length < sources.length) return;
+    const advice = `The other peers need the state of ${sources.join(" or ")}. Remove the cause, and start again`;
+    this.#outcome.reject(fromErrorData(withAdvice(reason, advice)));
   }
 
   /**

@@ -136,14 +136,16 @@ describe.for<{ kind: string; before: new () => AnyStateMachine; after: new () =>
   });
 });
 
-it("on threads, a peer that was absent with the newest snapshot gets the others' state when it returns", async () => {
-  const source = (fee: number) => `export default class {
-    total = 0;
-    apply(cents) { this.total += cents - ${fee}; }
-    query() { return this.total; }
-    snapshot() { return Buffer.from(String(this.total)); }
-    restore(chunks) { this.total = Number(Buffer.concat([...chunks]).toString()); }
-  }`;
+const source = (fee: number) => `export default class {
+  total = 0;
+  apply(cents) { this.total += cents - ${fee}; }
+  query() { return this.total; }
+  snapshot() { return Buffer.from(String(this.total)); }
+  restore(chunks) { this.total = Number(Buffer.concat([...chunks]).toString()); }
+}`;
+
+/** An app on threads whose machine's file can be edited. */
+function appOnThreads() {
   const [folder, directory] = [temporaryFolder(), temporaryFolder()];
   const machine = join(folder, "wallet.mjs");
   const defaults = {
@@ -155,6 +157,11 @@ it("on threads, a peer that was absent with the newest snapshot gets the others'
     snapshotEvery: 0,
   } as const;
   const start = (options: SupervisorOptions = {}) => startCluster({ ...defaults, ...options });
+  return { folder, directory, machine, start };
+}
+
+it("on threads, a peer that was absent with the newest snapshot gets the others' state when it returns", async () => {
+  const { folder, directory, machine, start } = appOnThreads();
   writeFileSync(machine, source(0));
   const first = await start();
   await allUp(first);
@@ -172,4 +179,20 @@ it("on threads, a peer that was absent with the newest snapshot gets the others'
   rmSync(home, { recursive: true, force: true });
   renameSync(away, home);
   expect(await totalsAfterDeposit(await start())).toEqual([497, 497, 497]);
+});
+
+it("on threads, a start rejects if the only peer whose state is not stale cannot restore it", async () => {
+  const { machine, start } = appOnThreads();
+  writeFileSync(machine, source(0));
+  const first = await start();
+  await allUp(first);
+  await totalsAfterDeposit(first);
+  await first.peer("p3").snapshot();
+  await kill(first);
+
+  writeFileSync(machine, source(0).replace("restore(chunks) {", '$& throw new Error("a new bug");'));
+  await expect(start()).rejects.toMatchObject({
+    code: "ERR_MACHINE_THREW",
+    message: expect.stringMatching(/a new bug.*p3/),
+  });
 });
