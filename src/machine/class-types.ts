@@ -7,7 +7,9 @@ export type InstanceOf<Class> = unknown extends Class
   : Class extends abstract new (
         options: never,
       ) => infer Machine
-    ? Extract<Machine, { apply: unknown; query: unknown }>
+    ? unknown extends Machine
+      ? never
+      : Extract<Machine, { apply: unknown }>
     : never;
 
 /**
@@ -26,3 +28,14 @@ export type OptionsOf<Class> = Class extends abstract new (
 ) => unknown
   ? Known<Options>
   : AnyOptions;
+
+/** The class of a state machine that names its own file, with `static module = import.meta.url`, and is its default export. */
+export interface ModuleClass {
+  // biome-ignore lint/suspicious/noExplicitAny: no class is refused for its members, but it must fit a simulated cluster.
+  new (options: any): any;
+  readonly module: URL | string;
+}
+
+/** Lets a function infer its type argument from a class in the option `machine`. It admits every value of that option. */
+export type Inferred<Class> =
+  Class | ModuleClass | URL | string | { readonly module: Class | ModuleClass | URL | string } | undefined;

@@ -34,7 +34,7 @@ import type { ReplayProgress } from "../../cluster/monitoring/replay-tracker.ts"
 import type { ScrubReport } from "../../cluster/monitoring/scrub-report.ts";
 import { type ParsedOptions, parseOptions, type SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
 import { checkHome } from "../../home.ts";
-import type { InstanceOf, OptionsOf } from "../../machine/class-types.ts";
+import type { Inferred, InstanceOf, OptionsOf } from "../../machine/class-types.ts";
 import { kindOfModule } from "../../machine/kinds.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import type { PeerId } from "../../raft/message.ts";
@@ -119,7 +119,7 @@ export class Supervisor extends BaseEngine implements Engine {
    * @typeParam Class as without `attach`.
    */
   static start<Class = unknown>(
-    options: SupervisorOptions<OptionsOf<Class>> & { readonly attach: true },
+    options: SupervisorOptions<OptionsOf<Class>> & { readonly attach: true; readonly machine?: Inferred<Class> },
   ): Promise<SharedClusterFor<Class>>;
   /**
    * Starts a new cluster, or resumes the one in `directory`. Resolves once a majority of the voters is up and, in a
@@ -127,10 +127,12 @@ export class Supervisor extends BaseEngine implements Engine {
    * @throws RaftError `ERR_INVALID_OPTION`, `ERR_DIRECTORY_IN_USE`, `ERR_MACHINE_MODULE`, `ERR_BUNDLED`, or the error
    * that keeps a majority from starting. With `archive` also `ERR_ARCHIVE_MISMATCH` if another directory has written it
    * last, and `ERR_ARCHIVE_FAILED` if the directory is empty and the archive is unreachable.
-   * @typeParam Class the state machine's class. `Supervisor.start<typeof Counter>(...)` types the commands, queries and
-   * results, also those of sessions and peers, and the constructor's options in `machine`.
+   * @typeParam Class the state machine's class, which types the commands, queries and results, and the constructor's
+   * options. It is inferred if `machine` is the class. With a URL, write `Supervisor.start<typeof Counter>(...)`.
    */
-  static start<Class = unknown>(options?: SupervisorOptions<OptionsOf<Class>>): Promise<SupervisorFor<Class>>;
+  static start<Class = unknown>(
+    options?: SupervisorOptions<OptionsOf<Class>> & { readonly machine?: Inferred<Class> },
+  ): Promise<SupervisorFor<Class>>;
   static async start(options: SupervisorOptions = {}): Promise<Supervisor | SharedCluster> {
     return notingTakeover<Supervisor | SharedCluster>((onTakeover) => {
       const startOwner = (own: SupervisorOptions) => Supervisor.startPrepared(own, undefined, { onTakeover });
@@ -644,6 +646,21 @@ export interface SharedClusterOf<Machine> extends SharedCluster {
   alarm: TypedWatches<Machine>["alarm"];
   readonly supervisor: SupervisorOf<Machine> | undefined;
 }
+
+/**
+ * Any cluster of a state machine: a supervisor, a shared cluster, a host, or a test cluster. Code that takes this type runs
+ * in production and in tests.
+ * @typeParam Machine the state machine or its class, as in `ClusterOf<typeof Counter>`.
+ */
+export type ClusterOf<Machine> = [InstanceOf<Machine>] extends [never]
+  ? ClusterCalls<Machine>
+  : ClusterCalls<InstanceOf<Machine>>;
+
+/** The members of a {@link ClusterOf}. */
+export type ClusterCalls<Machine> = Pick<
+  SupervisorOf<Machine>,
+  "propose" | "query" | "session" | "watch" | "alarm" | "cluster" | "events" | "metrics" | "health"
+>;
 
 /** The result of `Supervisor.start<Class>`. Without a class, calls accept and return any value. */
 export type SupervisorFor<Class> = [InstanceOf<Class>] extends [never] ? Supervisor : SupervisorOf<InstanceOf<Class>>;

@@ -6,8 +6,10 @@ import { checkCloneable } from "../../base/options/cloneable.ts";
 import { isUrl, localPath } from "../../base/options/local-path.ts";
 import { optionsObject } from "../../base/options/option-names.ts";
 import { BOOLEAN, integerIn, numberIn, numberThat, oneOf } from "../../base/options/option-types.ts";
+import { parseStrictly } from "../../base/options/parse-strictly.ts";
 import { isPeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
 import { overlap } from "../../base/system/nested-paths.ts";
+import { describeClass } from "../../machine/exported-class.ts";
 import type { MachineSpec } from "../../machine/load.ts";
 import { DEFAULT_SNAPSHOT_EVERY } from "../../raft/options.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
@@ -81,7 +83,7 @@ const peerNames = v.pipe(
 );
 
 const EXPECTED_MODULE = "the file: or data: URL, or the path, of a module that exports a class by default";
-const EXPECTED_LOCATION = `${EXPECTED_MODULE}, such as new URL("./machine.ts", import.meta.url) (simulateCluster also takes the class)`;
+const EXPECTED_LOCATION = `${EXPECTED_MODULE}, such as new URL("./machine.ts", import.meta.url)`;
 
 const EXPECTED_INSTEAD_OF_HTTP =
   `${EXPECTED_MODULE} (in a test, the environments jsdom and happy-dom turn new URL("./machine.ts", import.meta.url) ` +
@@ -103,9 +105,35 @@ export const machineModule = v.pipe(
   }),
 );
 
+const EXPECTED_CLASS =
+  "a class with a line `static module = import.meta.url` of its own, so that each peer's thread can load it. It must " +
+  "be the default export of that file, and the file must not be bundled";
+
+/** An inherited `module` names the file of the base class, which the peers would run instead. */
+const machineClass = v.pipe(
+  v.custom<{ readonly module: unknown }>(
+    (Class) => Object.hasOwn(Class as object, "module") && isLocation((Class as { module: unknown }).module),
+    EXPECTED_CLASS,
+  ),
+  v.transform((Class) => ({
+    module: parseStrictly(machineModule, Class.module, "the machine's static module"),
+    exported: describeClass(Class),
+  })),
+);
+
+const classOrModule = v.lazy(
+  (input): v.GenericSchema<unknown, Omit<MachineSpec, "options">> =>
+    typeof input === "function"
+      ? machineClass
+      : v.pipe(
+          machineModule,
+          v.transform((module) => ({ module })),
+        ),
+);
+
 const machineAlone = v.pipe(
-  machineModule,
-  v.transform((module) => ({ module, options: undefined })),
+  classOrModule,
+  v.transform((source) => ({ ...source, options: undefined })),
 );
 
 /** A value for a constructor in another thread. @param name the option's path. */
@@ -119,13 +147,13 @@ export function cloneable(name: string) {
   );
 }
 
-const machineWithOptions = optionsObject(
-  "machine.",
-  {
-    module: machineModule,
-    options: v.optional(cloneable("machine.options")),
-  },
-  EXPECTED_LOCATION,
+const machineWithOptions = v.pipe(
+  optionsObject(
+    "machine.",
+    { module: classOrModule, options: v.optional(cloneable("machine.options")) },
+    EXPECTED_LOCATION,
+  ),
+  v.transform(({ module: source, options }) => ({ ...source, options })),
 );
 
 const EXPECTED_INTENSITY = "a whole number of crashes or Infinity";

@@ -33,6 +33,7 @@ export async function markLoading<Loaded>(href: string | undefined, load: () => 
 export function refuseIfLoading(href: string): void {
   if (!loads().some((load) => load.href === href && Atomics.load(load.isActive, 0) === 1)) return;
   const problem = `${href} starts a cluster of itself while it is loaded, so each new thread would start another`;
-  const advice = "Move the class into a file of its own, which neither starts the cluster nor imports a file that does";
+  const advice =
+    "Move the class into a file of its own, which neither starts the cluster nor imports a file that does, and keep that file out of any bundle";
   throw new RaftError("ERR_MACHINE_MODULE", `${problem}. ${advice}`);
 }

@@ -14,7 +14,7 @@ import { type EventData, eventOf } from "../../cluster/monitoring/cluster-event.
 import type { Health, HealthOptions } from "../../cluster/monitoring/health-report.ts";
 import { logText, logWarning, warningsTo } from "../../cluster/monitoring/logger.ts";
 import { checkHome } from "../../home.ts";
-import type { InstanceOf, OptionsOf } from "../../machine/class-types.ts";
+import type { Inferred, InstanceOf, OptionsOf } from "../../machine/class-types.ts";
 import { type HostOptions, parseHostOptions } from "./options.ts";
 import { ReplicaRunner } from "./replica-runner.ts";
 
@@ -54,7 +54,9 @@ export class Host extends BaseEngine implements Engine {
    * state; `ERR_TIMEOUT` if no member of etcd responds. Nothing is left running after a failure.
    * @typeParam Class the state machine's class, as for `Supervisor.start`.
    */
-  static start<Class = unknown>(options: HostOptions<OptionsOf<Class>>): Promise<HostFor<Class>>;
+  static start<Class = unknown>(
+    options: HostOptions<OptionsOf<Class>> & { readonly machine?: Inferred<Class> },
+  ): Promise<HostFor<Class>>;
   static start(options: HostOptions): Promise<Host> {
     return Host.tryStart(options, () => false);
   }

@@ -30,7 +30,7 @@ const NOT_OPTIONS = [
   // Constructors that are private or internal.
   /^(Session|SharedCluster|Supervisor|ObjectHandle|AllObjects|ClassObjects|Replicated(Object|OnHosts|Shared)?|LmdbStore|MemoryStore|Etcd|Host)\(/,
   // Interfaces, whose classes are tested or are the user's.
-  /^(Engine|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|TypedWatches|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
+  /^(Engine|ClusterOf|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|TypedWatches|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryState|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
   /\((info|timer|source|configuration|stored|message|completion|model|context|applied|failure)\)/,
@@ -49,6 +49,8 @@ const declared = declaredOptions()
   .filter(
     ({ parameter, path }) => !NOT_OPTIONS.some((one) => one.test(parameter)) && !NOT_NESTED.includes(path[0] ?? ""),
   )
+  // The static members of a machine's class are no options.
+  .filter(({ path }) => path.at(-1) !== "module")
   .filter(({ parameter, path }) => !REFUSED.includes(`${parameter}.${path[0]}`));
 
 /** Stands for an argument that is not read before the options are checked. */

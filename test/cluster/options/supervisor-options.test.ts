@@ -163,7 +163,7 @@ describe("parseOptions", () => {
     expect(refusalOf(options)).toBe(message);
   });
 
-  test.each([5, "", null, class Machine {}, "https://example.com/m.js", new URL("https://example.com/m.js"), {}])(
+  test.each([5, "", null, "https://example.com/m.js", new URL("https://example.com/m.js"), {}])(
     "refuses %o as a machine",
     (machine) => {
       expect(refusalOf({ machine })).toMatch(

@@ -7,6 +7,7 @@ import { BOOLEAN, FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../.
 import { parseStrictly } from "../../../base/options/parse-strictly.ts";
 import { periodOf } from "../../../base/time/parse-time.ts";
 import { optionsSchema } from "../../../cluster/options/schema.ts";
+import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkArgument, LIST } from "../arguments.ts";
 import { addCounts, type CallCounts, describeAllThrown, noCalls } from "./call-counts.ts";
 import type { DeployCounts } from "./deploy/plan.ts";
@@ -57,10 +58,10 @@ export interface SimulateOptions {
   /** The first and the last seed to run, inclusive. Default: [1, 100]. */
   readonly seeds?: readonly [first: number, last: number];
   /**
-   * The URL or path of the state machine's module, as for `Supervisor.start`. It must also export a {@link Workload}
+   * The state machine's class or module, as for `Supervisor.start`. The module must also export a {@link Workload}
    * named `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
    */
-  readonly machine?: string | URL | { readonly module: string | URL; readonly options?: unknown } | undefined;
+  readonly machine?: SupervisorOptions<unknown>["machine"];
   /**
    * The previous release of `machine`, in the same form and with a {@link Workload} of its own. Each run begins with it,
    * and deploys `machine` at a drawn moment, after a clean stop or a kill. The run fails if replaying the old commands

@@ -19,7 +19,7 @@ export interface MachineChoice extends MachineSpec {
 export function parseMachine(machine: unknown): MachineChoice {
   const spec = typeof machine === "function" ? { module: machine } : machine;
   const isClass = isObject(spec) && "module" in spec && typeof spec.module === "function";
-  // The schema knows only modules, so it checks a class's options beside a placeholder.
+  // This thread runs the class itself, which thus needs no module. Its options are checked beside a placeholder.
   const parsed = parseOptions({ machine: isClass ? { ...spec, module: "data:," } : spec });
   return { ...parsed.machine, Class: isClass ? (spec.module as StateMachineClass) : undefined };
 }
