@@ -9,7 +9,7 @@ import { InvariantError, invariant } from "../base/errors/errors.ts";
  *     header  0 u32 checksum      of the bytes after it; written and checked by stores; each change of the batch sets it to 0
  *             4 u32 byteLength    of the whole batch
  *             8 u8  format        1
- *             9 u8  edition       of the rules by which built-in state machines apply its commands: 1, or 0 up to 0.2.0
+ *             9 u8  edition       of the rules by which its commands are applied: 2; 1 in 0.3.0; 0 up to 0.2.0
  *            12 u32 count         of entries, at least 1
  *            16 f64 firstIndex
  *            24 f64 term
@@ -62,7 +62,8 @@ export interface ConfigurationEntry {
 export const BATCH_HEADER_BYTES = 48;
 export const ENTRY_HEADER_BYTES = 8;
 const FORMAT = 1;
-const EDITION = 1;
+/** The edition of the commands that this build packs. */
+export const EDITION = 2;
 
 /** The half-open range [`start`, `end`) of a byte array. */
 export interface ByteRange {
@@ -164,9 +165,9 @@ export function stampPosition(batch: Batch, position: number): void {
   setFloat64(batch.bytes, 40, position);
 }
 
-/** Whether the commands of a batch, if it has any, were packed by 0.2.0 or earlier. */
-export function hasFirstEdition(batch: Batch): boolean {
-  return batch.bytes[9] === 0;
+/** The edition of a batch's commands. 0 if it has none. */
+export function editionOf(batch: Batch): number {
+  return batch.bytes[9] as number;
 }
 
 /** The position in the batch's header. */

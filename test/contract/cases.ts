@@ -88,12 +88,12 @@ export const MISTAKES: Record<string, readonly Case[]> = {
   ],
   "the class has an optional member that is misspelt or `static`": [
     warns("a misspelt prepareQuery", "did you mean prepareQuery?"),
-    warns("a static version", "static version has no effect"),
+    isRefused("a static version", "a counter", "static version has no effect"),
     isRefused("a misspelt migrate", "a durable counter", "did you mean migrate?"),
   ],
   "the class is durable and has a method of a machine in memory, or the reverse": [
-    warns("a durable machine with snapshot", "snapshot is never called"),
-    warns("a machine in memory with opened", "opened is never called"),
+    isRefused("a durable machine with snapshot", "a durable counter", "snapshot is never called"),
+    isRefused("a machine in memory with opened", "a counter", "opened is never called"),
   ],
   "the class switches between durable and in memory": [
     cannotLoad("a durable counter", "a counter", "cannot switch"),
@@ -185,7 +185,8 @@ export const MISTAKES: Record<string, readonly Case[]> = {
     failsSnapshot("an async generator as snapshot", "must be synchronous"),
     failsSnapshot("a string as snapshot", "use Buffer.from(text)"),
   ],
-  "`restore` returns a pending promise, or reads its chunks twice": [
+  "`restore` returns a pending promise, or does not read its chunks exactly once": [
+    cannotLoad("a restore that reads nothing", "a counter", "has left chunks unread"),
     cannotLoad("a restore that awaits", "a counter", "must be synchronous"),
     cannotLoad("a restore that reads twice", "a counter", "can be read only once"),
   ],

@@ -6,7 +6,7 @@ import { PATIENT, raftError, startCluster } from "../actors/fixtures/cluster.ts"
 const machine = new URL("./fixtures/careless.js", import.meta.url);
 const LAST_CELL = 2 ** 20 - 1;
 const CAUSE = { message: "no such cell", code: "E_CELL", cell: -1 };
-const WARNING = "the state machine has a mistake: static version has no effect; remove the word static";
+const WARNING = "the state machine has a mistake: verison has no effect; did you mean version?";
 
 it("peers save the live bytes of one moment, and warn once for all their starts", async () => {
   const warnings: string[] = [];

@@ -16,7 +16,14 @@ import ObjectStore from "../../src/services/object/store/object-store.ts";
 import { MemoryDisk, MemoryStore } from "../../src/storage/memory.ts";
 import { onePeer, query } from "../actors/fixtures/one-peer.ts";
 
-const PLAIN = { apply() {}, query() {}, snapshot: () => Uint8Array.of(1, 2, 3), restore() {} };
+const PLAIN = {
+  apply() {},
+  query() {},
+  snapshot: () => Uint8Array.of(1, 2, 3),
+  restore(chunks) {
+    Array.from(chunks);
+  },
+};
 const DURABLE = { durable: true, apply: (key, _, state) => state.put(key, 1), query: (key, state) => state.get(key) };
 /** The bytes before the machine's in a snapshot without sessions. */
 const HEADER_BYTES = 12;
@@ -135,6 +142,9 @@ describe("restore", () => {
     [async () => JSON.parse("{"), "restore of the state machine returned a rejected promise: SyntaxError"],
     [(chunks) => [...chunks, ...chunks], "can be read only once"],
     [(chunks) => [chunks[Symbol.iterator]().next(), ...chunks], "can be read only once"],
+    [() => {}, "has left chunks unread"],
+    [([_first]) => {}, "has left chunks unread"],
+    [(chunks) => [chunks.next(), chunks.next()], "has left chunks unread"],
   ])("is refused: %s", (restore, message) => {
     expect(() => restoreWith(restore)).toThrow(message);
     // Promises then have further properties.
@@ -146,7 +156,7 @@ describe("restore", () => {
   it.each([undefined, "<pending>", { next: new Promise(() => {}) }])(
     "may be async if it has finished, with %o",
     (value) => {
-      expect(() => restoreWith(async () => value)).not.toThrow();
+      expect(() => restoreWith(async (chunks) => [...chunks] && value)).not.toThrow();
     },
   );
 
@@ -156,17 +166,28 @@ describe("restore", () => {
       const iterator = chunks[Symbol.iterator]();
       seen.push(iterator.next().value, ...iterator);
     });
-    restoreWith((chunks) => seen.push(chunks.next().value, chunks.next().value));
-    expect([...Buffer.concat(seen)]).toEqual([1, 2, 3, 1, 2]);
+    restoreWith((chunks) => seen.push(chunks.next().value, chunks.next().value, chunks.next().value));
+    expect([...Buffer.concat(seen)]).toEqual([1, 2, 3, 1, 2, 3]);
   });
 
-  it("may keep the iterable, and read it when the store no longer has the snapshot", () => {
-    let kept: Iterable<Uint8Array> = [];
-    const chunks = chunksOf(SNAPSHOT);
-    const { replica } = replicaOf({ ...PLAIN, restore: (given) => (kept = given) });
-    replica.restore({ index: 1, time: 1, version: 0 }, chunks);
-    chunks.length = 0;
-    expect([...Buffer.concat([...kept])]).toEqual([1, 2, 3]);
+  it.each(["restore", "install"])("gets chunks that own their buffers: %s", (how) => {
+    const seen: number[][] = [];
+    const add = (chunk) => void seen.push([...new Uint8Array(chunk.buffer)]);
+    const machine = {
+      ...PLAIN,
+      restore: (chunks) => [...chunks].forEach(add),
+      beginRestore: () => ({ add, finish() {} }),
+    };
+    const { replica } = replicaOf(machine);
+    const info = { index: 1, time: 1, version: 0, chunks: 1 };
+    if (how === "install") replica.prepare({ number: 0, data: SNAPSHOT, of: info });
+    replica.restore(info, [SNAPSHOT]);
+    expect(seen).toEqual([[1, 2, 3]]);
+  });
+
+  it("need not ask for more after the last chunk, nor read an empty snapshot", () => {
+    expect(() => restoreWith(([_one, _two, _three]) => {})).not.toThrow();
+    expect(() => replicaOf({ ...PLAIN, restore() {} }).restore(SNAPSHOT.subarray(0, HEADER_BYTES))).not.toThrow();
   });
 
   it.each(["add", "finish"])("refuses a Restoration whose %s is unfinished, and accepts a finished one", (method) => {
@@ -276,6 +297,7 @@ describe("the members of a class", () => {
     query() {}
   }
   const classOf = (Base, members: string) => new Function("Base", `return class extends Base { ${members} }`)(Base);
+  const load = async (Base, members: string) => (await factoryOf(classOf(Base, members), "m", undefined, []))();
   const warningsOf = (Base, members: string) => replicaOf(new (classOf(Base, members))()).warnings;
 
   it.each([
@@ -284,6 +306,28 @@ describe("the members of a class", () => {
     [Durable, "static get appliesSince() { return 1 }", "static appliesSince has no effect"],
     [Plain, "static durable = true", "static durable has no effect"],
     [Durable, "static migrate() {}", "static migrate has no effect"],
+    [Plain, "migrate() {}", "migrate is never called"],
+    [KeyValueMap, "migrate = () => {}", "migrate is never called"],
+    [Plain, "opened() {}", "opened is never called"],
+    [Durable, "snapshot() {}", "snapshot is never called"],
+  ])("are refused: %o with %s", async (Base, members, problem) => {
+    await expect(load(Base, members)).rejects.toMatchObject({
+      code: "ERR_MACHINE_MODULE",
+      message: expect.stringContaining(problem),
+    });
+  });
+
+  it.each([
+    [Plain, "static version = 2; version = this.constructor.version"],
+    [Plain, "migrate() {} restore() { this.migrate() }"],
+    [Durable, "restore() {} apply({ op }) { this[op]() }"],
+    [Durable, "static opened = 0"],
+    [Durable, "static migrate() {} apply() { this.constructor.migrate() }"],
+  ])("are not refused if they may have an effect: %o with %s", async (Base, members) => {
+    await expect(load(Base, members)).resolves.toBeInstanceOf(Base);
+  });
+
+  it.each([
     [Plain, "version = 1.5", "version is 1.5"],
     [Plain, "version = '2'", "version is '2'"],
     [Durable, "version = -1", "version is -1"],
@@ -300,8 +344,7 @@ describe("the members of a class", () => {
     [Plain, "applyEncode() {}", "did you mean applyEncoded?"],
     [Plain, "prepareQueries() {}", "did you mean prepareQuery?"],
     [Plain, "beginrestore() {}", "did you mean beginRestore?"],
-    [Plain, "migrate() {}", "migrate is never called, since the machine is in memory"],
-    [Durable, "snapshot() {}", "snapshot is never called, since the machine is durable"],
+    [Durable, "snapshot() {} apply({ op }) { this[op]() }", "snapshot is never called"],
   ])("get a warning: %o with %s", (Base, members, warning) => {
     expect(warningsOf(Base, members)).toEqual([expect.stringContaining(warning)]);
   });

@@ -12,7 +12,7 @@ function machineOf(mib: number): StateMachine<string> {
   return {
     apply: () => 0,
     query: () => 0,
-    restore: () => {},
+    restore: (chunks) => void Array.from(chunks),
     frozenView: true,
     *snapshot() {
       for (let piece = 0; piece < mib; piece++) yield new Uint8Array(MIB).fill(piece);

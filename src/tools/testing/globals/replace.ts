@@ -17,12 +17,12 @@ export function intercept(owner: object, name: string, handler: ProxyHandler<Any
 /** Replaces functions of `owner` with virtual ones. They forward to the real ones whenever `find` returns undefined. */
 export function replace<Found>(
   owner: object,
-  find: (callee: AnyFunction) => Found | undefined,
+  find: (callee: AnyFunction, name: string) => Found | undefined,
   virtuals: Record<string, (found: Found, ...args: never[]) => unknown>,
 ): void {
   for (const [name, virtual] of Object.entries(virtuals)) {
     const apply = (real: AnyFunction, self: unknown, args: never[]): unknown => {
-      const found = find(apply);
+      const found = find(apply, name);
       return found === undefined ? Reflect.apply(real, self, args) : virtual(found, ...args);
     };
     intercept(owner, name, { apply });

@@ -2,6 +2,7 @@ import timers, * as timerImports from "node:timers";
 import promises, * as promiseImports from "node:timers/promises";
 import { format } from "node:util";
 import { NODE_CLOCK } from "../../../base/time/clock.ts";
+import { refuseTimer } from "../../../machine/command-refusals.ts";
 import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../../../timers.ts";
 import { currentHost, type Host } from "./host.ts";
 import { type AnyFunction, intercept, replace } from "./replace.ts";
@@ -133,8 +134,14 @@ async function* ticks(first: Host, ms: number, value: unknown, options?: Abortab
   }
 }
 
-function hostOfCaller(callee: AnyFunction): Host | undefined {
-  const host = currentHost();
+/** A state machine's command has no host, and must not get a real timer instead. */
+function hostOfTimer(_callee: AnyFunction, name: string): Host | undefined {
+  refuseTimer(name);
+  return currentHost();
+}
+
+function hostOfCaller(callee: AnyFunction, name: string): Host | undefined {
+  const host = hostOfTimer(callee, name);
   return host?.allowsIo && filesOnStack(1, callee)[0]?.startsWith("node:") ? undefined : host;
 }
 
@@ -149,7 +156,7 @@ export function replaceTimers(): void {
     for (const name of ["clearTimeout", "clearInterval", "clearImmediate"]) intercept(target, name, { apply: clear });
   }
   // `promisify(setTimeout)` returns these too.
-  replace(promises, currentHost, {
+  replace(promises, hostOfTimer, {
     setTimeout: (host, ms, value, options) => wait(host, delayOf(ms), value, options),
     setImmediate: (host, value, options) => wait(host, IMMEDIATE_MS, value, options),
     setInterval: (host, ms, value, options) => ticks(host, delayOf(ms), value, options),

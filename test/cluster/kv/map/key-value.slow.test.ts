@@ -8,7 +8,7 @@ import type {
   SetResult,
 } from "../../../../src/cluster/kv/map/key-value-types.ts";
 import { decode, pack } from "../../../../src/machine/codec.ts";
-import { setFirstEdition } from "../../../../src/machine/edition.ts";
+import { setEdition } from "../../../../src/machine/edition.ts";
 import { joinRows } from "../../../../src/machine/rows.ts";
 import { durableMap, type MapUnderTest } from "../../../machine/fixtures/durable-map.ts";
 import { peersMap } from "../../../machine/fixtures/peers-map.ts";
@@ -337,13 +337,13 @@ describe.each(KINDS)("%s", (_, make) => {
   test("commands of the first edition keep their meaning, and later ones repeat none of their versions", () => {
     const set = { op: "set", key: "k", value: "x".repeat(1_000_000) } as const;
     const map = make();
-    onTestFinished(() => setFirstEdition(false));
-    setFirstEdition(true);
+    onTestFinished(() => setEdition());
+    setEdition(0);
     for (const command of [set, set, { op: "delete", key: "k" } as const]) map.apply(command);
     expect(map.apply(set)).toEqual({ ok: true, version: 1 });
     expect(map.apply({ op: "txn", commands: Array(20).fill({ op: "get", key: "k" }) })).toMatchObject({ ok: true });
     map.apply({ op: "delete", key: "k" });
-    setFirstEdition(false);
+    setEdition();
     expect((map.apply(set) as SetResult).version).toBeGreaterThan(2);
   });
 
@@ -377,8 +377,8 @@ describe.each(KINDS)("%s", (_, make) => {
 
   test("a scan within a command of the first edition keeps its limit", () => {
     const map = filled(...["a", "b", "c"].map((key) => ({ op: "put", key, value: 1 }) as const));
-    onTestFinished(() => setFirstEdition(false));
-    setFirstEdition(true);
+    onTestFinished(() => setEdition());
+    setEdition(0);
     for (const range of [{ limit: 2 }, { pageSize: 2 }]) {
       expect(map.query({ op: "scan", ...range })).toMatchObject({ next: "c" });
     }
@@ -474,12 +474,12 @@ describe.each(KINDS)("%s", (_, make) => {
 
 test("a snapshot of format 3 gives the state that a replay of its commands gives", () => {
   const [replayed, restored] = [peersMap(), peersMap()];
-  onTestFinished(() => setFirstEdition(false));
-  setFirstEdition(true);
+  onTestFinished(() => setEdition());
+  setEdition(0);
   replayed.apply({ op: "put", key: "gone", value: 1 }, { index: 3 });
   replayed.apply({ op: "delete", key: "gone" }, { index: 4 });
   replayed.apply({ op: "put", key: "k", value: "v" }, { index: 7 });
-  setFirstEdition(false);
+  setEdition();
   restored.restore(joinRows([pack([1, 7, 3]), pack(["k", 1, "v"])]));
   expect(Buffer.concat([...restored.snapshot()])).toEqual(Buffer.concat([...replayed.snapshot()]));
 });
@@ -487,8 +487,8 @@ test("a snapshot of format 3 gives the state that a replay of its commands gives
 test("a command of the first edition may create a map with an unknown option", () => {
   const options = { maxChanges: 10, tenant: "a" };
   expect(() => new KeyValueMap(options)).toThrow("tenant: no such option");
-  onTestFinished(() => setFirstEdition(false));
-  setFirstEdition(true);
+  onTestFinished(() => setEdition());
+  setEdition(0);
   expect(new KeyValueMap(options).query({ op: "size" })).toBe(0);
 });
 
