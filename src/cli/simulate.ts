@@ -8,7 +8,8 @@ import { counted, formatSeconds } from "../base/quantities.ts";
 import { toJsonText } from "../tools/testing/json-text.ts";
 import { drawFailure } from "../tools/testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../tools/testing/simulator/investigate.ts";
-import { type SimulateOptions, type SimulationReport, simulate } from "../tools/testing/simulator/simulate.ts";
+import { SimulationError, type SimulationReport } from "../tools/testing/simulator/report.ts";
+import { type SimulateOptions, simulate } from "../tools/testing/simulator/simulate.ts";
 import { integer } from "../tools/text/parsers.ts";
 import { UsageError } from "../tools/text/usage-error.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
@@ -19,7 +20,7 @@ import { asPath } from "./values.ts";
 const SUMMARY = "Runs clusters with faults in virtual time, one for each seed, and checks every property of Raft.";
 const DETAILS = `A time has a unit, as in 500ms, 90s or 10m. --stuck has no effect with --threads 0.
 
-Exit codes: 0 all properties hold, 1 one does not or every call threw, 2 wrong usage, 130 interrupted.`;
+Exit codes: 0 all properties hold, 1 one does not or there is no verdict, 2 wrong usage, 130 interrupted.`;
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 const PROGRESS_EVERY_MS = 500;
@@ -103,7 +104,7 @@ async function runSeeds(values: Values, signal: AbortSignal): Promise<number> {
   const began = performance.now();
   const progress = progressOn(stderr, values.seeds[1] - values.seeds[0] + 1);
   try {
-    const report = await simulate({ ...options, signal, ...progress.listeners });
+    const report = await simulate({ ...options, signal, ...progress.listeners }).catch(reportOfFailure);
     progress.end();
     const wallSeconds = (performance.now() - began) / 1_000;
     const [failure] = report.failures;
@@ -120,6 +121,11 @@ async function runSeeds(values: Values, signal: AbortSignal): Promise<number> {
     if (error instanceof RaftError && error.code === "ERR_INVALID_OPTION") throw new UsageError(error.message);
     throw error;
   }
+}
+
+function reportOfFailure(error: unknown): SimulationReport {
+  if (error instanceof SimulationError) return error.report;
+  throw error;
 }
 
 function formatReport(report: SimulationReport, wallSeconds: number, modules: Modules): string {

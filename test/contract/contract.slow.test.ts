@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, it } from "vitest";
 import { startEtcd } from "../../src/services/etcd/index.ts";
-import { simulate } from "../../src/tools/testing/index.ts";
+import { reportOf } from "../tools/testing/fixtures/report-of.ts";
 import { CASES } from "./cases.ts";
 import { ENGINES, type EngineName, machineOf, type Storage } from "./engines.ts";
 
@@ -34,7 +34,7 @@ describe("simulate", () => {
   for (const { rule, machine } of CASES.filter(({ isSimulated }) => isSimulated)) {
     it(`${rule}: ${machine}`, async ({ expect }) => {
       const options = { seeds: [1, 100], forMs: 2_000, threads: 0, shrink: false } as const;
-      const { failures } = await simulate({ ...options, machine: machineOf(machine) });
+      const { failures } = await reportOf({ ...options, machine: machineOf(machine) });
       expect(failures[0]?.result.violation?.message).toMatch(/The cause is|restore\(\)|finish\(\)/);
     });
   }

@@ -360,7 +360,7 @@ describe("TypeScript in an app that does not run under tsx", () => {
         class Till { static classes = { Money }; take(money: Money) { return money instanceof Money && value; } }
         export default { Till };`,
       "machine.ts": `${machineOf("value", ENUM)}
-        export const simulation = { command: () => 1 };`,
+        export const simulation = { command: () => 1, invariant() {} };`,
       "app.mjs": `
         import { createRequire } from "node:module";
         import { open } from "flotilla";
@@ -426,7 +426,9 @@ describe("TypeScript in an app that does not run under tsx", () => {
 });
 
 it("a passing simulation of a machine in TypeScript prints nothing on stderr", async () => {
-  const cwd = await appWith({ "machine.ts": machineOf("1", "export const simulation = { command: () => 1 };") });
+  const cwd = await appWith({
+    "machine.ts": machineOf("1", "export const simulation = { command: () => 1, invariant() {} };"),
+  });
   const cli = join(project.folder, "node_modules/flotilla/dist/cli/main.js");
   const args = [cli, "simulate", "--machine", "machine.ts", "--threads", "1", "--seeds", "1..1", "--for", "1s"];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd });

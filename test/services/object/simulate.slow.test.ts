@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
 import type { RunResult } from "../../../src/tools/testing/simulator/run.ts";
-import { type SimulateOptions, simulate } from "../../../src/tools/testing/simulator/simulate.ts";
+import type { SimulateOptions } from "../../../src/tools/testing/simulator/simulate.ts";
+import { reportOf } from "../../tools/testing/fixtures/report-of.ts";
 
 async function play(fixture: string, argument?: unknown, more: SimulateOptions = {}) {
   const results: RunResult[] = [];
-  const { failures } = await simulate({
+  const { failures } = await reportOf({
     machine: { module: new URL(`./fixtures/${fixture}.ts`, import.meta.url), options: argument },
     seeds: [1, 4],
     forMs: 3_000,

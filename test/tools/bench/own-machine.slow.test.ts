@@ -3,7 +3,7 @@ import { bench } from "./run-command.ts";
 
 /** A machine and its workload in one module. */
 const moduleOf = ({ apply = "", snapshot = 'Buffer.from("-")', command = "" }) => `
-  export default class { apply() { ${apply} } query() {} snapshot() { return ${snapshot}; } restore() {} }
+  export default class { apply() { ${apply} } query() {} snapshot() { return ${snapshot}; } restore(chunks) { Array.from(chunks); } }
   export function command(random, count) { ${command}; return 1; }`;
 const run = (line: string, module: string) => bench(line.split(" "), module, ["--quick", "--machine", "commands.mjs"]);
 const FAILED_SNAPSHOT = expect.objectContaining({

@@ -23,7 +23,7 @@ const ACCOUNT = `export default class Account {
   apply({ amount, at }) { if (amount > this.limit || at.getTime() !== 5) throw new Error("refused"); }
   query() {}
   snapshot() { return new Uint8Array(1); }
-  restore() {}
+  restore(chunks) { Array.from(chunks); }
 }`;
 
 describe.skipIf(CHROMIUM === undefined)("the equivalent test", () => {

@@ -12,9 +12,9 @@ import { judge } from "../../../src/cli/demo/verdict.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage } from "../../../src/tools/page/index.ts";
 import { drawFailure } from "../../../src/tools/testing/simulator/draw-failure.ts";
-import { simulate } from "../../../src/tools/testing/simulator/simulate.ts";
 import { PATIENT, strand } from "../../actors/fixtures/cluster.ts";
 import { useReusedThreads } from "../../built/thread.ts";
+import { reportOf } from "../testing/fixtures/report-of.ts";
 import { Browser, CHROMIUM, type Tab, type TabOptions } from "./browser.ts";
 
 useReusedThreads();
@@ -294,7 +294,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
       options: { flaw: "clock" },
     };
     const options = { machine, seeds: [1, 40], forMs: 5_000, threads: 0, solo: false } as const;
-    const [failure] = (await simulate(options)).failures;
+    const [failure] = (await reportOf(options)).failures;
     if (failure === undefined) throw new Error("the flaw was not found");
     const folder = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
     onTestFinished(() => rm(folder, { recursive: true }));

@@ -2,8 +2,8 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { simulate } from "../../../src/tools/testing/index.ts";
 import { codeBlocks } from "../../code-blocks.ts";
+import { reportOf } from "./fixtures/report-of.ts";
 
 const guide = await readFile(new URL("../../../docs/runtime/simulating.md", import.meta.url), "utf8");
 const [account = "", , model = ""] = codeBlocks(guide, /^js$/);
@@ -13,7 +13,7 @@ async function failuresOf(source: string) {
   onTestFinished(() => rm(folder, { recursive: true }));
   const machine = join(folder, "account.mjs");
   await writeFile(machine, source);
-  return (await simulate({ machine, seeds: [1, 2], solo: true, threads: 0 })).failures;
+  return (await reportOf({ machine, seeds: [1, 2], solo: true, threads: 0 })).failures;
 }
 
 test("the guide's account fails as the guide shows", async () => {

@@ -10,6 +10,7 @@ import { Violation } from "./checks/violation.ts";
 import { checkReplica } from "./checks/workload-check.ts";
 import type { DeployCounts } from "./deploy/plan.ts";
 import { Draw } from "./draw.ts";
+import type { Evidence } from "./evidence.ts";
 import type { LocalTimeWatch } from "./local-time.ts";
 import type { Plan } from "./plan.ts";
 import type { SoloStep } from "./solo/steps.ts";
@@ -42,6 +43,8 @@ export interface Scenario {
 export type ScenarioOptions = Pick<WorldOptions, "compareResults" | "createRaft" | "watcher" | "rareCrashes"> & {
   /** Watches the commands of a state machine. The methods of objects are never replayed, and may read any zone. */
   readonly localTime?: LocalTimeWatch;
+  /** Gets the results and answers of a state machine. */
+  readonly evidence?: Evidence;
   /** Called with `Scenario.steps` if the run fails. */
   readonly onFailedSteps?: (steps: readonly SoloStep[]) => void;
 };
@@ -59,7 +62,8 @@ export function machineScenario(
   { createMachine, workload }: SimulatedMachine,
   more: ScenarioOptions,
 ): Scenario {
-  const next = workload === undefined ? keyValueSteps(plan) : customSteps(workload, () => world.queue.now);
+  const next =
+    workload === undefined ? keyValueSteps(plan) : customSteps(workload, () => world.queue.now, more.evidence);
   const isDurableMap = workload === undefined && plan.durable;
   const create = isDurableMap ? (): AnyStateMachine => new DurableKeyValueMap() : createMachine;
   const kinds = (): Kinds => [isDurableMap ? "durable-map" : "map"];

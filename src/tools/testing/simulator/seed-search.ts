@@ -1,7 +1,7 @@
 import type { RunResult } from "./run.ts";
 import type { createRunner } from "./runner.ts";
 import { type SoloStep, soloRunsOf } from "./solo/steps.ts";
-import type { Setup } from "./worker.ts";
+import type { RunOutput, Setup } from "./worker.ts";
 
 /** How many seeds are run twice to check that a user's machine is deterministic. */
 const SEEDS_RUN_TWICE = 5;
@@ -35,6 +35,8 @@ export class SeedSearch {
   readonly failed = new Map<number, FailedRun>();
   /** Whether the workload has a `check`, and no cluster was played. */
   hasUncalledCheck = false;
+  /** Whether no run has shown anything of the machine's state. */
+  isBlind = true;
   readonly #setup: Setup;
   readonly #runner: Runner;
   readonly #options: SearchOptions;
@@ -78,12 +80,13 @@ export class SeedSearch {
   async #playSolo(seed: number): Promise<void> {
     const lengths = soloRunsOf(seed, this.#setup.plan.forMs);
     for (const solo of lengths) {
-      const { result, steps, hasNoSolo, hasCheck } = await this.#runner.run({ seed, reduction: { solo } });
+      const { result, steps, hasNoSolo, hasCheck, isBlind } = await this.#runner.run({ seed, reduction: { solo } });
       if (hasNoSolo) {
         this.#hasSolo = false;
         return;
       }
       if (hasCheck) this.hasUncalledCheck = true;
+      if (!isBlind) this.isBlind = false;
       this.soloResults.push(result);
       if (result.violation !== undefined) {
         this.failed.set(seed, { result, solo, steps });
@@ -99,7 +102,9 @@ export class SeedSearch {
   async #playCluster(seed: number): Promise<void> {
     if (this.failed.has(seed)) return;
     const twice = this.#setup.machine.module !== undefined && seed - this.#options.first < SEEDS_RUN_TWICE;
-    const result = await runSeed(this.#runner, seed, twice);
+    const output = await this.#runner.run({ seed });
+    if (!output.isBlind) this.isBlind = false;
+    const result = twice ? await runAgain(this.#runner, seed, output) : output.result;
     if (result.violation !== undefined) this.failed.set(seed, { result });
     this.#finish(result);
   }
@@ -110,10 +115,9 @@ export class SeedSearch {
   }
 }
 
-/** @param twice whether to run the seed again. The result then has a violation if the two runs differ. */
-async function runSeed({ run }: Runner, seed: number, twice: boolean): Promise<RunResult> {
-  const { result: one, mustRepeat } = await run({ seed });
-  if (!twice || !mustRepeat || one.violation !== undefined) return one;
+/** Runs a seed a second time, if it must repeat. The result has a violation if the two runs differ. */
+async function runAgain({ run }: Runner, seed: number, { result: one, mustRepeat }: RunOutput): Promise<RunResult> {
+  if (!mustRepeat || one.violation !== undefined) return one;
   const { result: other } = await run({ seed, conformance: false });
   if (other.fatalStep !== undefined || other.hash === one.hash) return other;
   const message =

@@ -9,9 +9,10 @@ import { periodOf } from "../../../base/time/parse-time.ts";
 import { optionsSchema } from "../../../cluster/options/schema.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkArgument, LIST } from "../arguments.ts";
-import { addCounts, type CallCounts, describeAllThrown, noCalls } from "./call-counts.ts";
+import { addCounts, describeAllThrown, noCalls } from "./call-counts.ts";
 import type { DeployCounts } from "./deploy/plan.ts";
 import type { SimulationFailure } from "./investigate.ts";
+import { SimulationError, type SimulationReport } from "./report.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
 import { SeedSearch } from "./seed-search.ts";
@@ -129,49 +130,26 @@ export interface SimulateOptions {
   readonly onSoloProgress?: ((finished: number) => void) | undefined;
 }
 
-/** The result of {@link simulate}. Its counts are those of the clusters, or of the solo runs if no cluster has run. */
-export interface SimulationReport {
-  /** How many seeds were run. */
-  readonly seeds: number;
-  /** The total virtual time of all runs, in seconds. */
-  readonly seconds: number;
-  /** How often processes crashed, by crash point and role: for example `before sweep / leader`. */
-  readonly deaths: Readonly<Record<string, number>>;
-  /** The outcomes of the clients' commands. A run that deploys counts only those after its deploy. */
-  readonly commands: CallCounts;
-  /** The outcomes of the clients' queries, counted in the same way. */
-  readonly queries: CallCounts;
-  /** The deploys of all runs. Present only with `from`. */
-  readonly deploys?: DeployCounts;
-  /** How many commands and queries the solo runs have made. */
-  readonly soloCalls: number;
-  /** How many commands the longest solo run has made. Costly runs end early, and later with a longer `forMs`. */
-  readonly longestSoloRun?: number;
-  /** The seeds that failed, in ascending order. */
-  readonly failures: readonly SimulationFailure[];
-  /**
-   * What the simulation has left untested, and each `TypeError` or `ReferenceError` of the machine. These are not
-   * failures.
-   */
-  readonly warnings: readonly string[];
-}
-
 const CHECK_NOT_CALLED =
   "simulation.check was never called, since only clusters call it. Solo runs call simulation.invariant";
 const NO_DEPLOY =
   "no run has deployed, since none had committed a command before its faults ended. Raise forMs (--for)";
+const NOTHING_SHOWN =
+  "no result, query or invariant has shown anything of the state: all commands had the same result, and all queries the same answer. " +
+  "Give the simulation a query whose answer depends on the state, or an invariant";
 const NO_SOLO = "false, since solo runs need a machine whose workload has `command`, and replay no cluster";
 
 /**
  * Runs whole clusters in virtual time, each in one thread, with their disks, network and clients. They use the same
- * algorithm, driver and state machines as the threads of a real cluster. Every step is checked. A failed check does not
- * reject the promise: it is listed in the report's `failures`.
+ * algorithm, driver and state machines as the threads of a real cluster. Every step is checked.
  *
  * The seed determines everything: the cluster's size, options, workload, latencies, faults, and the order of
  * simultaneous events. Every failure can therefore be reproduced.
  *
+ * @throws SimulationError if a seed fails. It has the report.
  * @throws RaftError `ERR_INVALID_OPTION` for an invalid option; `ERR_MACHINE_MODULE` if the machine's module cannot be
- * used, or if no seed has failed while every command, or every query, threw.
+ * used, or if there is no verdict: every command or every query threw, or no result, answer, `invariant` or `check` has
+ * shown anything of a state machine's state.
  */
 export async function simulate(options: SimulateOptions = {}): Promise<SimulationReport> {
   const { seeds, task, threads, maxFailures } = checkOptions(options);
@@ -218,22 +196,24 @@ export async function simulate(options: SimulateOptions = {}): Promise<Simulatio
     await runner.destroy();
   }
   const report = reportOf(search, failures);
+  if (failures.length > 0) throw new SimulationError(report);
   // A reduced run may consist of the one call that used to fail.
-  if (failures.length === 0 && reduction === undefined)
-    refuseUnchecked(report, [...search.soloResults, ...search.results]);
+  if (reduction === undefined) refuseUnchecked(report, search);
   return report;
 }
 
-/** Replicas that only throw agree, whatever their code does. @throws RaftError `ERR_MACHINE_MODULE` */
-function refuseUnchecked({ commands, queries, warnings }: SimulationReport, results: readonly RunResult[]): void {
+/** Replicas that only throw, or show nothing of their state, agree whatever their code does. @throws RaftError `ERR_MACHINE_MODULE` */
+function refuseUnchecked({ commands, queries, warnings }: SimulationReport, search: SeedSearch): void {
+  const results = [...search.soloResults, ...search.results];
   const old = noCalls().commands;
   for (const { commandsBeforeDeploy } of results) if (commandsBeforeDeploy) addCounts(old, commandsBeforeDeploy);
   const thrown =
     describeAllThrown("command before the deploy", old) ??
     describeAllThrown("command", commands) ??
     describeAllThrown("query", queries);
-  if (thrown === undefined) return;
-  const message = `the simulation has no verdict, since ${thrown}. Correct the machine, or the calls of its workload`;
+  if (thrown === undefined && !search.isBlind) return;
+  const reason = thrown === undefined ? NOTHING_SHOWN : `${thrown}. Correct the machine, or the calls of its workload`;
+  const message = `the simulation has no verdict, since ${reason}`;
   throw new RaftError("ERR_MACHINE_MODULE", [message, ...warnings].join("\n"));
 }
 

@@ -11,6 +11,7 @@ import type { Moment } from "../../page/frame.ts";
 import { emptyResult } from "./call-counts.ts";
 import { unhandledError, type Violation } from "./checks/violation.ts";
 import type { SimulatedRelease } from "./deploy/check.ts";
+import { Evidence } from "./evidence.ts";
 import { loadWorkload } from "./load-workload.ts";
 import { LocalTimeWatch, markLocalFormats } from "./local-time.ts";
 import { isObjectWorkload } from "./object-workload.ts";
@@ -67,6 +68,8 @@ export interface RunOutput {
   readonly steps?: readonly SoloStep[] | undefined;
   /** Whether a solo run's workload has a `check`, which only clusters call. */
   readonly hasCheck?: boolean;
+  /** Whether the run has shown nothing of the state of a user's machine; see {@link Evidence}. */
+  readonly isBlind?: boolean;
   /** Objects and the built-in maps have no workload for solo runs. */
   readonly hasNoSolo?: true;
   readonly page?: { readonly moments: readonly Moment[]; readonly history: string } | undefined;
@@ -122,17 +125,19 @@ export async function execute(setup: Setup, simulated: Simulated, run: Run): Pro
   // Solo runs and the replays of the checks read no version marks.
   setCommandSecret(secretOfSeed(seed));
   const localTime = new LocalTimeWatch();
+  const evidence = new Evidence();
+  const machines = "old" in simulated ? simulated : asRelease(simulated);
+  const workload = machines && ("old" in machines ? machines.next : machines).workload;
   if (reduction?.solo !== undefined) {
-    const machines = "old" in simulated ? simulated : asRelease(simulated);
-    if (machines === undefined) return { result: emptyResult(seed), hasNoSolo: true };
-    const { workload } = "old" in machines ? machines.next : machines;
+    if (machines === undefined || workload === undefined) return { result: emptyResult(seed), hasNoSolo: true };
     const { solo: length, keep, times } = reduction;
     const { soloDate: date = setup.soloDate, invariant } = run;
-    const plan = { seed, length, forMs: setup.plan.forMs, keep, times, date, compareResults, invariant };
+    const plan = { seed, length, forMs: setup.plan.forMs, keep, times, date, compareResults, invariant, evidence };
     const { result, steps } = localTime.during(() => new SoloRun(machines, plan).play());
     const needsSteps = record !== undefined || result.violation !== undefined;
     const hasCheck = typeof workload.check === "function";
-    return { result: localTime.addWarning(result), steps: needsSteps ? steps : undefined, hasCheck };
+    const isBlind = !evidence.showsState(result, workload, true);
+    return { result: localTime.addWarning(result), steps: needsSteps ? steps : undefined, hasCheck, isBlind };
   }
   const whole = drawPlan(seed, setup.plan);
   const plan = reduction?.keep === undefined ? whole : reducePlan(whole, reduction);
@@ -143,9 +148,11 @@ export async function execute(setup: Setup, simulated: Simulated, run: Run): Pro
     if (trace !== undefined) steps = failed;
   };
   const watcher = trace ?? page;
-  const result = await runChecked(plan, simulated, { conformance, compareResults, localTime, watcher, onFailedSteps });
+  const options = { conformance, compareResults, localTime, evidence, watcher, onFailedSteps };
+  const result = await runChecked(plan, simulated, options);
   return {
     result: localTime.addWarning(result),
+    isBlind: workload !== undefined && !evidence.showsState(result, workload, false),
     // The hash of a run covers its results.
     mustRepeat: compareResults !== false && !("object" in simulated),
     trace: trace?.lines,

@@ -4,6 +4,7 @@ import type { KeyValueCommand, KeyValueQuery } from "../../../cluster/kv/map/key
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import type { Model } from "../linearizability/model.ts";
 import type { Draw } from "./draw.ts";
+import type { Evidence } from "./evidence.ts";
 import type { Plan } from "./plan.ts";
 import { BEGIN_MS } from "./sim-clock.ts";
 import { atTime } from "./workload-clock.ts";
@@ -57,7 +58,7 @@ export interface Step {
   readonly query?: unknown;
   /** The same operation as the history records it. Undefined if no model checks the answer. */
   readonly input?: KeyValueInput;
-  /** Called when the client receives the result of the command. */
+  /** Called when the client receives the result or the answer. */
   readonly onResult?: (result: unknown) => void;
 }
 
@@ -68,12 +69,18 @@ export type Wanted = "command" | "query" | { readonly bytes: number };
 export type NextStep = (draw: Draw, wanted: Wanted, count: number) => Step;
 
 /** Operations from a user's workload, for one run. @param elapsedMs the run's virtual time. */
-export function customSteps(workload: Workload, elapsedMs: () => number): NextStep {
+export function customSteps(workload: Workload, elapsedMs: () => number, evidence?: Evidence): NextStep {
   const earlier: CompletedCommand[] = [];
   const next: NextStep = (draw, wanted, count) => {
-    if (wanted === "query" && workload.query !== undefined) return { query: workload.query(draw.random, earlier) };
+    if (wanted === "query" && workload.query !== undefined) {
+      return { query: workload.query(draw.random, earlier), onResult: (answer) => evidence?.note("query", answer) };
+    }
     const command = workload.command(draw.random, count, earlier);
-    return { command, onResult: (result) => earlier.push({ command, result }) };
+    const onResult = (result: unknown) => {
+      earlier.push({ command, result });
+      evidence?.note("command", result);
+    };
+    return { command, onResult };
   };
   return (draw, wanted, count) => atTime(Math.floor(BEGIN_MS + elapsedMs()), () => next(draw, wanted, count));
 }

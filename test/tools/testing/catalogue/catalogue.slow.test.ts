@@ -1,11 +1,6 @@
 import { describe, expect, it } from "vitest";
-import {
-  LabError,
-  simulate,
-  simulateCluster,
-  spawnCluster,
-  type TestCluster,
-} from "../../../../src/tools/testing/index.ts";
+import { LabError, simulateCluster, spawnCluster, type TestCluster } from "../../../../src/tools/testing/index.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 import { type BUGS, type REFUSED, STYLES } from "./machines.ts";
 
 const module = new URL("./machines.ts", import.meta.url);
@@ -62,7 +57,7 @@ const machineOf = (variant: string) => ({ module, options: { variant } });
 /** The message of the first failure of `simulate`, if any. */
 async function simulated(variant: string, lastSeed: number, solo = false): Promise<string | undefined> {
   const options = { forMs: solo ? 30_000 : 2_000, threads: 0, shrink: false, solo };
-  const { failures } = await simulate({ ...options, machine: machineOf(variant), seeds: [7, lastSeed] });
+  const { failures } = await reportOf({ ...options, machine: machineOf(variant), seeds: [7, lastSeed] });
   return failures[0]?.result.violation?.message;
 }
 

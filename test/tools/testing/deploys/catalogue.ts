@@ -1,4 +1,5 @@
-import { type SimulateOptions, type SimulationReport, simulate } from "../../../../src/tools/testing/index.ts";
+import type { SimulateOptions, SimulationReport } from "../../../../src/tools/testing/index.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 import type * as cards from "./cards-next.ts";
 import type * as stock from "./stock-next.ts";
 
@@ -102,5 +103,5 @@ export const CORRECT = rowsOf({ cards: CARD_DEPLOYS, stock: STOCK_DEPLOYS });
 /** Simulates the deploy of a release, in this thread. */
 export function simulateDeploy({ name, variant }: Release, options: SimulateOptions): Promise<SimulationReport> {
   const machine = { module: new URL(`./${name}-next.ts`, import.meta.url), options: { variant } };
-  return simulate({ machine, from: new URL(`./${name}.ts`, import.meta.url), threads: 0, shrink: false, ...options });
+  return reportOf({ machine, from: new URL(`./${name}.ts`, import.meta.url), threads: 0, shrink: false, ...options });
 }

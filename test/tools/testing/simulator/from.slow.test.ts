@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { simulateSeeds } from "../../../../src/cli/simulate.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 import { ledger, moduleOf, wallet } from "./fixtures/releases.ts";
 
 const SOLO = { seeds: [1, 4], forMs: 1_000, threads: 0, solo: true } as const;
@@ -16,7 +17,7 @@ const TO_CENTS = `version = 2; appliesSince = 1;
   migrate(from, state) { for (const [key, euros] of state.entries()) state.put(key, euros * 100); }`;
 
 function deploy(from: string, machine: string, options: SimulateOptions) {
-  return simulate({ ...options, from: moduleOf(from), machine: moduleOf(machine) });
+  return reportOf({ ...options, from: moduleOf(from), machine: moduleOf(machine) });
 }
 
 describe.each([

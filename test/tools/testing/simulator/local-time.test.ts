@@ -2,8 +2,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { markLocalFormats } from "../../../../src/tools/testing/simulator/local-time.ts";
-import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import type { SimulateOptions } from "../../../../src/tools/testing/simulator/simulate.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const SHORT = { seeds: [1, 2], forMs: 300, threads: 0 } as const;
 
@@ -17,7 +18,7 @@ function machineWith(expression: string): string {
       version = 1; appliesSince = 1; made = read();
       apply(command, { time }) { const date = new Date(time); return ${expression}; }
       query() { return read(); }
-      snapshot() { read(); return new Uint8Array(1); }
+      snapshot() { read(); return new Uint8Array(); }
       restore() { read(); }
     }
     export const simulation = {
@@ -32,7 +33,7 @@ function machineWith(expression: string): string {
 
 async function warningsOf(expression: string, options: SimulateOptions = {}): Promise<readonly string[]> {
   markLocalFormats();
-  const { failures, warnings } = await simulate({ ...SHORT, machine: machineWith(expression), ...options });
+  const { failures, warnings } = await reportOf({ ...SHORT, machine: machineWith(expression), ...options });
   expect(failures).toEqual([]);
   return warnings.filter((warning) => !warning.startsWith("simulation.check was never called"));
 }

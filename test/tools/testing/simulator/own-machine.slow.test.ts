@@ -2,8 +2,8 @@ import { fileURLToPath } from "node:url";
 import { expect, it, vi } from "vitest";
 import { simulateSeeds } from "../../../../src/cli/simulate.ts";
 import { durableKeyValueMap } from "../../../../src/cluster/kv/map/durable-key-value.ts";
-import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 import type { Variant } from "../catalogue/machines.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const TOKENS = new URL("./fixtures/tokens.ts", import.meta.url);
 const CATALOGUE = new URL("../catalogue/machines.ts", import.meta.url);
@@ -12,12 +12,12 @@ const SHORT = { seeds: [1, 2], forMs: 1_500, threads: 0 } as const;
 const variantOf = (variant: Variant) => ({ module: CATALOGUE, options: { variant } });
 
 it("the seeds of a workload that uses its earlier results repeat, and a correct machine fits its model", async () => {
-  expect((await simulate({ ...SHORT, machine: TOKENS })).failures).toEqual([]);
+  expect((await reportOf({ ...SHORT, machine: TOKENS })).failures).toEqual([]);
 });
 
 it("the model finds a bug that only earlier results lead to, and the shrunk failure repeats", async () => {
   const options = { ...SHORT, machine: { module: TOKENS, options: { limit: 2 } } };
-  const [failure] = (await simulate(options)).failures;
+  const [failure] = (await reportOf(options)).failures;
   expect(failure?.result.violation).toMatchObject({
     check: "linearizability",
     message: expect.stringMatching(
@@ -25,7 +25,7 @@ it("the model finds a bug that only earlier results lead to, and the shrunk fail
     ),
   });
   const { seed = 0, reduction } = failure ?? {};
-  expect((await simulate({ ...options, seeds: [seed, seed], reduction })).failures[0]?.result).toEqual(failure?.result);
+  expect((await reportOf({ ...options, seeds: [seed, seed], reduction })).failures[0]?.result).toEqual(failure?.result);
 });
 
 it.each([
@@ -39,7 +39,7 @@ it.each([
   const source = `export default class { apply() {} query() {} snapshot() {} restore() {} }
     export const simulation = { command: () => 1, mode: "of its own", ${member} };`;
   await expect(
-    simulate({ ...SHORT, machine: `data:text/javascript,${encodeURIComponent(source)}` }),
+    reportOf({ ...SHORT, machine: `data:text/javascript,${encodeURIComponent(source)}` }),
   ).rejects.toMatchObject({
     code: "ERR_MACHINE_MODULE",
     message: expect.stringContaining(message),
@@ -50,7 +50,7 @@ it("an object's methods may have the names of a model's", async () => {
   const source = `export default class Walk { at = 0; init() { this.at = 0; } step() { this.at++; } }
     export const simulation = { calls: { init: () => [], step: () => [] }, limits: { step: 1 } };`;
   const machine = `data:text/javascript,${encodeURIComponent(source)}`;
-  expect(await simulate({ ...SHORT, seeds: [1, 1], machine })).toMatchObject({ seeds: 1, failures: [] });
+  expect(await reportOf({ ...SHORT, seeds: [1, 1], machine })).toMatchObject({ seeds: 1, failures: [] });
 });
 
 it.each([
@@ -58,14 +58,14 @@ it.each([
   ["a relative path with options", { module: "test/tools/testing/simulator/fixtures/tokens.ts", options: {} }],
   ["the durable key-value map", durableKeyValueMap],
 ])("the machine may be %s", async (_, machine) => {
-  expect(await simulate({ ...SHORT, seeds: [1, 1], machine })).toMatchObject({ seeds: 1, failures: [] });
+  expect(await reportOf({ ...SHORT, seeds: [1, 1], machine })).toMatchObject({ seeds: 1, failures: [] });
 });
 
 it("compareResults: false accepts results that differ, but not states", async () => {
   const options = { ...SHORT, compareResults: false, shrink: false };
-  expect((await simulate({ ...options, machine: variantOf("a result from process.hrtime") })).failures).toEqual([]);
+  expect((await reportOf({ ...options, machine: variantOf("a result from process.hrtime") })).failures).toEqual([]);
   const machine = variantOf("durable: a stored value from node:crypto");
-  const [failure] = (await simulate({ ...options, machine })).failures;
+  const [failure] = (await reportOf({ ...options, machine })).failures;
   expect(failure?.result.violation?.message).toContain("They first differ in .salt.value");
   expect(failure?.replay).toContain("--no-compare-results");
 });

@@ -5,6 +5,7 @@ import { drawPlan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { runPlan } from "../../../../src/tools/testing/simulator/run.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 import { seeds } from "../../../built/seed.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
 const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
@@ -42,7 +43,7 @@ describe("a simulated cluster that sleeps", () => {
 describe("the choice of sleep and deferral", () => {
   async function hashesOf(options: SimulateOptions): Promise<string[]> {
     const hashes: string[] = [];
-    await simulate({
+    await reportOf({
       ...options,
       seeds: [1, 12],
       forMs: 300,
@@ -69,7 +70,7 @@ describe("the choice of sleep and deferral", () => {
 
   it.each([false, true])("is repeated by a failure's command and page, with conformance: %s", async (conformance) => {
     const options = { machine: { module: TALLY, options: { flaw: "lean snapshot" } }, forMs: 4_000, peers: 3 };
-    const { failures } = await simulate({
+    const { failures } = await reportOf({
       ...options,
       conformance,
       seeds: [1, 60],
@@ -82,7 +83,7 @@ describe("the choice of sleep and deferral", () => {
     for (const failure of failures) {
       const { seed, quiesce, reduction, replay, result } = failure;
       expect(replay.split(" ")).toContain(quiesce ? "--quiesce" : "--no-quiesce");
-      const again = await simulate({ ...options, seeds: [seed, seed], quiesce, reduction, threads: 0 });
+      const again = await reportOf({ ...options, seeds: [seed, seed], quiesce, reduction, threads: 0 });
       expect(again.failures[0]?.result).toEqual(result);
       expect(await drawFailure(failure, options)).toMatch(/"(kind|type)":"broken"/);
     }

@@ -5,6 +5,7 @@ import { investigate } from "../../../../src/tools/testing/simulator/investigate
 import { drawPlan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { runPlan } from "../../../../src/tools/testing/simulator/run.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const DURABLE_TALLY = new URL("./fixtures/durable-tally.ts", import.meta.url);
 const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
@@ -13,14 +14,14 @@ const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
 const FIRST = inject("seed");
 
 async function errorOf(options: SimulateOptions): Promise<RaftError> {
-  const error: unknown = await simulate(options).catch((thrown: unknown) => thrown);
+  const error: unknown = await reportOf(options).catch((thrown: unknown) => thrown);
   if (error instanceof RaftError) return error;
   throw new Error("expected a RaftError", { cause: error });
 }
 
 async function failureOf(flaw: string): Promise<string> {
   const machine = { module: TALLY, options: { flaw } };
-  const report = await simulate({ machine, seeds: [1, 40], forMs: 20_000, threads: 0, shrink: false, solo: false });
+  const report = await reportOf({ machine, seeds: [1, 40], forMs: 20_000, threads: 0, shrink: false, solo: false });
   return report.failures[0]?.result.violation?.check ?? "nothing";
 }
 
@@ -31,7 +32,7 @@ describe("simulate", { timeout: 300_000 }, () => {
     { name: `seeds of this commit, from ${FIRST} on`, first: FIRST, count: 100, forMs: 3_000 },
     { name: `longer runs of this commit, from ${FIRST + 1_000} on`, first: FIRST + 1_000, count: 20, forMs: 8_000 },
   ])("finds nothing wrong with $name", async ({ first, count, forMs }) => {
-    const report = await simulate({ seeds: [first, first + count - 1], forMs, shrink: false });
+    const report = await reportOf({ seeds: [first, first + count - 1], forMs, shrink: false });
     expect(report.failures.map(({ replay, result }) => ({ replay, violation: result.violation }))).toEqual([]);
     expect(report.seeds).toBe(count);
     expect(report.seconds).toBeGreaterThan((count * forMs) / 1_000);
@@ -39,19 +40,19 @@ describe("simulate", { timeout: 300_000 }, () => {
 
   it("finds nothing that the reference rejects, with state machines in memory and durable ones", async () => {
     expect(new Set([8, 9, 10, 11, 12, 13, 14].map((seed) => drawPlan(seed, { forMs: 1_000 }).durable)).size).toBe(2);
-    const report = await simulate({ seeds: [8, 14], forMs: 5_000, conformance: true, shrink: false });
+    const report = await reportOf({ seeds: [8, 14], forMs: 5_000, conformance: true, shrink: false });
     expect(report.failures.map(({ replay, result }) => ({ replay, violation: result.violation }))).toEqual([]);
   });
 
   it("finds nothing wrong with a correct state machine of one's own", async () => {
-    const report = await simulate({ machine: TALLY, seeds: [1, 10], forMs: 10_000, threads: 0 });
+    const report = await reportOf({ machine: TALLY, seeds: [1, 10], forMs: 10_000, threads: 0 });
     expect(report.failures).toEqual([]);
   });
 
   it("finds nothing wrong with a correct durable machine, but detects one whose results depend on a field", async () => {
     const options = { seeds: [1, 15], forMs: 10_000, threads: 0, shrink: false } as const;
-    expect((await simulate({ ...options, machine: DURABLE_TALLY })).failures).toEqual([]);
-    const flawed = await simulate({ ...options, machine: { module: DURABLE_TALLY, options: { flaw: true } } });
+    expect((await reportOf({ ...options, machine: DURABLE_TALLY })).failures).toEqual([]);
+    const flawed = await reportOf({ ...options, machine: { module: DURABLE_TALLY, options: { flaw: true } } });
     expect(flawed.failures[0]?.result.violation?.check).toBe("equal results");
   });
 
@@ -74,7 +75,7 @@ describe("simulate", { timeout: 300_000 }, () => {
     const options = { machine, forMs: 8_000, threads: 0, solo: false };
     const reductions = [];
     for (let seed = 1; seed <= 40 && reductions.length < 5; seed++) {
-      const [failure] = (await simulate({ ...options, seeds: [seed, seed] })).failures;
+      const [failure] = (await reportOf({ ...options, seeds: [seed, seed] })).failures;
       if (failure === undefined) continue;
       reductions.push(failure.reduction);
       const { reduction, result, replay, trace } = failure;
@@ -90,7 +91,7 @@ describe("simulate", { timeout: 300_000 }, () => {
       ];
       expect(replay).toBe(parts.filter(Boolean).join(" "));
       expect(trace.join("\n")).toContain(result.violation?.message.split(":\n")[0]);
-      const again = await simulate({ ...options, seeds: [seed, seed], reduction });
+      const again = await reportOf({ ...options, seeds: [seed, seed], reduction });
       expect(again.failures[0]?.result).toEqual(result);
     }
     // Some keep late faults, which a plan for a shorter time would not have, or would have in another place.

@@ -2,6 +2,7 @@ import { describe, expect, it, vi } from "vitest";
 import { simulateSeeds } from "../../../../src/cli/simulate.ts";
 import { drawFailure, type SimulateOptions, simulate } from "../../../../src/tools/testing/index.ts";
 import { drawSteps, soloRunsOf } from "../../../../src/tools/testing/simulator/solo/steps.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const HERE = { seeds: [1, 3], forMs: 10_000, threads: 0 } as const;
 
@@ -38,7 +39,7 @@ const TWICE = holds({
 
 it("shrinks a failure to the commands that it needs, which are drawn again with the ids of the shorter run", async () => {
   const options = { ...HERE, machine: TWICE };
-  const { failures, seeds } = await simulate(options);
+  const { failures, seeds } = await reportOf(options);
   const [failure = expect.unreachable()] = failures;
   expect(seeds).toBe(1);
   expect(failure).toMatchObject({
@@ -54,17 +55,17 @@ it("shrinks a failure to the commands that it needs, which are drawn again with 
   expect(failure.trace[2]).toMatch(/at 20\d\d-[\d-]+T[\d:.]+Z {2}command \{ op: 'release', id: 1 \} → -1$/);
 
   const again = { ...options, seeds: [failure.seed, failure.seed] } as const;
-  expect((await simulate({ ...again, reduction: failure.reduction })).failures).toEqual([failure]);
-  expect((await simulate({ ...again, solo: true })).failures).toEqual([failure]);
+  expect((await reportOf({ ...again, reduction: failure.reduction })).failures).toEqual([failure]);
+  expect((await reportOf({ ...again, solo: true })).failures).toEqual([failure]);
   expect(await drawFailure(failure, options)).toMatch(/op: 'release'.*"type":"broken"/s);
 });
 
 it("a cluster checks the invariant too, and its replay plays no solo run", async () => {
   const options = { ...HERE, machine: holds({ members: "invariant: (machine) => machine.last < 5" }), shrink: false };
-  const [failure = expect.unreachable()] = (await simulate({ ...options, solo: false })).failures;
+  const [failure = expect.unreachable()] = (await reportOf({ ...options, solo: false })).failures;
   expect(failure.result.violation).toMatchObject({ check: "invariant", message: expect.stringContaining("is false") });
   expect(failure.replay).toContain("--no-solo");
-  const again = await simulate({ ...options, seeds: [failure.seed, failure.seed], reduction: failure.reduction });
+  const again = await reportOf({ ...options, seeds: [failure.seed, failure.seed], reduction: failure.reduction });
   expect(again).toMatchObject({ soloCalls: 0, failures: [{ result: failure.result }] });
 });
 
@@ -76,7 +77,7 @@ it("leaves the counts and the results of passing clusters as they are", async ()
       soloCalls,
       longestSoloRun: _,
       ...report
-    } = await simulate({ ...HERE, forMs: 500, machine: holds({}), solo, onResult });
+    } = await reportOf({ ...HERE, forMs: 500, machine: holds({}), solo, onResult });
     return { soloCalls, rest: { report, hashes } };
   };
   const [both, clusters, alone] = [await run(), await run(false), await run(true)];
@@ -87,7 +88,7 @@ it("leaves the counts and the results of passing clusters as they are", async ()
 
 it("does not show a differing answer as an error of the query", async () => {
   const machine = holds({}).replace(encodeURIComponent("return this.held;"), encodeURIComponent("return ++this.held;"));
-  const { failures, queries } = await simulate({ ...HERE, machine, solo: true });
+  const { failures, queries } = await reportOf({ ...HERE, machine, solo: true });
   expect(failures[0]?.result.violation?.message).toContain("The cause is an earlier query");
   expect([queries.threw, failures[0]?.trace.join()]).toEqual([0, expect.not.stringContaining("Violation")]);
 });
@@ -95,30 +96,30 @@ it("does not show a differing answer as an error of the query", async () => {
 it("does not call check, and warns of that unless a cluster does", async () => {
   const machine = holds({ members: "check: () => 'only holds at the end'" });
   const warnings = [expect.stringContaining("simulation.check was never called")];
-  expect(await simulate({ ...HERE, machine, solo: true })).toMatchObject({ failures: [], warnings });
+  expect(await reportOf({ ...HERE, machine, solo: true })).toMatchObject({ failures: [], warnings });
   const passing = holds({ members: "check() {}" });
-  expect(await simulate({ ...HERE, forMs: 500, machine: passing })).toMatchObject({ failures: [], warnings: [] });
+  expect(await reportOf({ ...HERE, forMs: 500, machine: passing })).toMatchObject({ failures: [], warnings: [] });
 });
 
 it("applies the model", async () => {
   const machine = holds({
     members: "model: { init: () => 0, step: (state, input, output) => (output === 3 ? undefined : state) }",
   });
-  const [failure] = (await simulate({ ...HERE, machine, solo: true })).failures;
+  const [failure] = (await reportOf({ ...HERE, machine, solo: true })).failures;
   expect([failure?.result.violation?.check, failure?.steps?.length]).toEqual(["linearizability", 3]);
 });
 
 it.each(["invariants: () => 'no'", "invariant: 'no'", "invariant: (one, other) => 'no'"])(
   "refuses %s",
   async (members) => {
-    const simulating = simulate({ ...HERE, machine: holds({ members }), solo: true });
+    const simulating = reportOf({ ...HERE, machine: holds({ members }), solo: true });
     await expect(simulating).rejects.toThrow(/simulation\.invariants? would never be called/);
   },
 );
 
 it.each([true, false])("warns once of a TypeError, with its command and its stack, with solo: %s", async (solo) => {
   const machine = holds({ release: "if (id % 2) undefined[id]" });
-  const { failures, warnings } = await simulate({ ...HERE, forMs: 1_000, machine, solo });
+  const { failures, warnings } = await reportOf({ ...HERE, forMs: 1_000, machine, solo });
   const warning = /^the command \{ op: 'release', id: \d+ \} threw TypeError: Cannot read.*\n +at \S*apply .*$/;
   expect([failures, warnings]).toEqual([[], [expect.stringMatching(warning)]]);
 });
@@ -150,7 +151,7 @@ describe("on threads", () => {
     ["for (;;);", /stuck for 2000 ms while applying/],
   ])("catches %s, and shows its command", async (release, message) => {
     const options = { machine: holds({ release }), stuckMs: release.startsWith("for") ? 2_000 : 0 };
-    const [failure] = (await simulate({ ...options, seeds: [1, 1], threads: 1 })).failures;
+    const [failure] = (await reportOf({ ...options, seeds: [1, 1], threads: 1 })).failures;
     expect(failure?.result.violation?.message).toMatch(message);
     expect(failure?.steps?.at(-1)?.input).toMatchObject({ op: "release" });
     // A run that hangs is not shrunk.

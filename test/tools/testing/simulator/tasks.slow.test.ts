@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import type { RunResult } from "../../../../src/tools/testing/simulator/run.ts";
-import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 async function play(seeds: readonly [number, number]): Promise<RunResult[]> {
   const results: RunResult[] = [];
   const machine = new URL("./fixtures/shop.ts", import.meta.url);
-  await simulate({
+  await reportOf({
     machine,
     seeds,
     forMs: 4_000,

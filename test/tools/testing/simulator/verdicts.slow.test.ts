@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { drawFailure } from "../../../../src/tools/testing/simulator/draw-failure.ts";
 import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const HERE = { seeds: [1, 3], forMs: 1_500, threads: 0, shrink: false } as const;
 const ON_A_THREAD = { seeds: [1, 1], forMs: 500, threads: 1, solo: false } as const;
@@ -43,7 +44,7 @@ it.each([
   ["counter", "{ throw new Error('oversold'); }", "oversold"],
   ["counter", "[]", "check returned []. It must be synchronous, and return undefined if all is right"],
 ] as const)("the check of a %s fails its seed with %s", async (kind, body, message) => {
-  const { failures } = await simulate({ ...HERE, machine: KINDS[kind]({ workload: `check: (m) => ${body}` }) });
+  const { failures } = await reportOf({ ...HERE, machine: KINDS[kind]({ workload: `check: (m) => ${body}` }) });
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: `p1: ${message}` } } }]);
 });
 
@@ -60,13 +61,13 @@ it("refuses the invariant of an object, which nothing calls", async () => {
 });
 
 it("the check of an object fails its seed with a description", async () => {
-  const { failures } = await simulate({ ...HERE, machine: object({ workload: "check: () => 'oversold'" }) });
+  const { failures } = await reportOf({ ...HERE, machine: object({ workload: "check: () => 'oversold'" }) });
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: "oversold" } } }]);
 });
 
 it("rejects if every query throws, but not if some commands do", async () => {
   const apply = "if (count % 2) throw new Error('odd')";
-  const { commands, failures } = await simulate({ ...HERE, machine: counter({ apply }) });
+  const { commands, failures } = await reportOf({ ...HERE, machine: counter({ apply }) });
   expect([Math.min(commands.succeeded, commands.threw) > 0, failures]).toEqual([true, []]);
   const machine = counter({ apply, query: "throw new Error('no')" });
   await expect(simulate({ ...HERE, machine })).rejects.toThrow("every query threw, most often Error: no");
@@ -74,7 +75,7 @@ it("rejects if every query throws, but not if some commands do", async () => {
 
 it.each(["counter", "object"] as const)("a %s's model that rejects with null fails its seed", async (kind) => {
   const machine = KINDS[kind]({ workload: "model: { name: 'lax', init: () => 0, step: () => null }" });
-  const { failures } = await simulate({ ...HERE, machine });
+  const { failures } = await reportOf({ ...HERE, machine });
   expect(failures[0]?.result.violation?.message).toContain("the model 'lax' returned null");
 });
 
@@ -87,7 +88,7 @@ describe("on a thread", { timeout: 180_000 }, () => {
     ["object", "for (;;);", /stuck/],
   ] as const)("a %s that runs %s fails, with a trace and a page", async (kind, apply, message) => {
     const options = { machine: KINDS[kind]({ apply }), forMs: 500, stuckMs: apply.startsWith("for") ? 2_000 : 0 };
-    const [failure] = (await simulate({ ...ON_A_THREAD, ...options })).failures;
+    const [failure] = (await reportOf({ ...ON_A_THREAD, ...options })).failures;
     if (failure === undefined) expect.unreachable();
     expect(failure.result.violation?.message).toMatch(message);
     // A run that hangs is not shrunk.
@@ -97,21 +98,21 @@ describe("on a thread", { timeout: 180_000 }, () => {
   });
 
   it("a module that does not load keeps the class and the code of its error", async () => {
-    const error = await simulate({ ...ON_A_THREAD, machine: moduleOf("throw new Error('broken')") }).catch(Object);
+    const error = await reportOf({ ...ON_A_THREAD, machine: moduleOf("throw new Error('broken')") }).catch(Object);
     expect(error).toBeInstanceOf(RaftError);
     expect(error).toMatchObject({ code: "ERR_MACHINE_MODULE", message: expect.stringContaining("broken") });
   });
 
   it("an endless loop of promises fails a replay", async () => {
     const machine = counter({ apply: "(async () => { for (;;) await 0; })()" });
-    const { failures } = await simulate({ ...ON_A_THREAD, machine, stuckMs: 1_000, reduction: { keep: [] } });
+    const { failures } = await reportOf({ ...ON_A_THREAD, machine, stuckMs: 1_000, reduction: { keep: [] } });
     expect(failures[0]?.result.violation?.check).toBe("every call returns");
   });
 
   it("slow calls that exceed the limit only together pass", async () => {
     const workload = "check() { Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500); }";
     const options = { ...ON_A_THREAD, machine: counter({ workload }), peers: 7, compareResults: false };
-    expect((await simulate({ ...options, stuckMs: 2_800 })).failures).toEqual([]);
+    expect((await reportOf({ ...options, stuckMs: 2_800 })).failures).toEqual([]);
   });
 
   it("a module that exits is refused, and the young generation follows the memory limit", async () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { BEGIN_MS } from "../../../../src/tools/testing/simulator/sim-clock.ts";
-import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 import { atTime } from "../../../../src/tools/testing/simulator/workload-clock.ts";
+import { reportOf } from "../fixtures/report-of.ts";
 
 const TIME = Date.UTC(1999, 11, 31);
 
@@ -35,7 +35,7 @@ describe("in a cluster, Date shows the run's clock", () => {
   const OBJECT = "export default class { count = 0; add() { this.count++; } }";
   const MACHINE = `export default class {
     version = 1; appliesSince = 1;
-    apply() {} query() {} snapshot() { return new Uint8Array(1); } restore() {}
+    apply() {} query() {} snapshot() { return new Uint8Array(1); } restore(chunks) { Array.from(chunks); }
   }`;
 
   test.each([
@@ -50,7 +50,7 @@ describe("in a cluster, Date shows the run's clock", () => {
     const machine = `data:text/javascript,${encodeURIComponent(source)}`;
     // A reduction plays the seed exactly once.
     const reduction = { keep: [] };
-    const { failures, seconds } = await simulate({ machine, seeds: [1, 1], forMs: 3_000, threads: 0, reduction });
+    const { failures, seconds } = await reportOf({ machine, seeds: [1, 1], forMs: 3_000, threads: 0, reduction });
     const { times }: { times: number[] } = await import(machine);
     expect(failures).toEqual([]);
     expect(times.filter((time) => !Number.isInteger(time))).toEqual([]);

@@ -62,7 +62,9 @@ describe("under await using, a failure", () => {
 
 test("a wrong answer is found even if it looks like the changes of the key-value map", async () => {
   class Forgetful extends Lines {
-    override restore() {}
+    override restore(chunks: Chunks) {
+      Array.from(chunks);
+    }
   }
   await using cluster = await simulateCluster({ machine: Forgetful, peers: 1 });
   await cluster.one("a", 1);

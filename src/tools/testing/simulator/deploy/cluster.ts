@@ -41,7 +41,7 @@ export class DeployScenario implements Scenario {
     this.#oldScenario = machineScenario(plan, old, options);
     this.world = this.#oldScenario.world;
     this.#oldCommands = this.world.checker.commands;
-    this.#nextSteps = customSteps(next.workload, () => this.world.queue.now);
+    this.#nextSteps = customSteps(next.workload, () => this.world.queue.now, options.evidence);
   }
 
   get counts(): Scenario["counts"] {

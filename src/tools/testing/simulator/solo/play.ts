@@ -13,6 +13,7 @@ import { originOf } from "../deploy/handover.ts";
 import type { DeployCounts } from "../deploy/plan.ts";
 import { blameOldMachine, drawDeployStep } from "../deploy/steps.ts";
 import { Draw } from "../draw.ts";
+import type { Evidence } from "../evidence.ts";
 import { Pulse } from "../pulse.ts";
 import type { RunResult } from "../run.ts";
 import { TraceHash } from "../trace-hash.ts";
@@ -41,6 +42,8 @@ export interface SoloPlan {
   /** The time at which the run begins, in milliseconds since 1970. Default: the seed decides. */
   readonly date?: number | undefined;
   readonly compareResults?: boolean | undefined;
+  /** Gets the results and answers. */
+  readonly evidence?: Evidence;
   /** Whether to list the invariant's queries as steps, or to call it only after the last command. Default: neither. */
   readonly invariant?: "listed" | "last" | undefined;
 }
@@ -240,6 +243,7 @@ export class SoloRun {
     if (threw === undefined) step.output = result;
     else step.threw = `${threw.name}: ${threw.message}`;
     countCall(kind === "command" ? this.#phase.counts.commands : this.#phase.counts.queries, step.threw);
+    if (threw === undefined) this.#plan.evidence?.note(kind, result);
     this.#hash.add(crc32(encoded));
     this.#hash.add(crc32(outcome));
     this.#phase.budget.called(kind, encoded.length + outcome.length);

@@ -6,7 +6,12 @@ import { States } from "../../../../../src/tools/testing/simulator/checks/states
 function applied(bytes: number) {
   const createMachine = () => {
     const state = Buffer.alloc(bytes, "a");
-    return { apply() {}, query() {}, snapshot: vi.fn(() => Buffer.from(state)), restore: () => void state.fill("b") };
+    return {
+      apply() {},
+      query() {},
+      snapshot: vi.fn(() => Buffer.from(state)),
+      restore: (chunks: Iterable<Uint8Array> = []) => [...chunks, state.fill("b")],
+    };
   };
   const states = new States({ createMachine, samplesLargeStates: true }, endCommand);
   const first = createMachine();

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { type SimulateOptions, simulate } from "../../../../../src/tools/testing/index.ts";
+import type { SimulateOptions } from "../../../../../src/tools/testing/index.ts";
+import { reportOf } from "../../fixtures/report-of.ts";
 
 const SHORT: SimulateOptions = { seeds: [1, 2], forMs: 2_000 };
 /** Long enough for a peer to be restored from a snapshot. The first failure ends it. */
@@ -17,7 +18,7 @@ async function run(solo: boolean, members: string, workload: string, size = SHOR
   export default class extends Base { ${members} }
   export const simulation = { command: (random, count) => count, query: () => "total", ${workload} };`;
   const machine = `data:text/javascript,${encodeURIComponent(source)}`;
-  const { failures, warnings } = await simulate({ ...size, machine, solo, threads: 0, shrink: false });
+  const { failures, warnings } = await reportOf({ ...size, machine, solo, threads: 0, shrink: false });
   return { failure: failures[0]?.result.violation?.message, warnings };
 }
 

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { simulate } from "../../../../../src/tools/testing/index.ts";
+import { reportOf } from "../../fixtures/report-of.ts";
 import { moduleOf, SOLO } from "./module.ts";
 
 /** How many commands the run of 10,000 makes. */
 async function commandsOf(machine: string, seed: number): Promise<number> {
-  const { commands, failures } = await simulate({ ...SOLO, machine, seeds: [seed, seed], reduction: { solo: 10_000 } });
+  const { commands, failures } = await reportOf({ ...SOLO, machine, seeds: [seed, seed], reduction: { solo: 10_000 } });
   expect(failures).toEqual([]);
   return commands.succeeded;
 }
@@ -33,7 +33,7 @@ it("the report has the length of the longest run, which a longer forMs raises", 
   const longest = async (forMs: number) => {
     // This seed has a run of 10,000 commands with either duration.
     const options = { ...SOLO, machine: moduleOf({ workload: SCAN }), seeds: [84, 84], forMs } as const;
-    return (await simulate(options)).longestSoloRun ?? 0;
+    return (await reportOf(options)).longestSoloRun ?? 0;
   };
   const usual = await longest(60_000);
   expect(usual).toBeGreaterThan(1_000);
@@ -55,13 +55,13 @@ it("the items of earlier can be copied and changed", async () => {
     if (!copies.every(({ command, result }) => command === 0 && result === -1)) throw new Error("a copy differs");
     return 0;
   }`;
-  expect((await simulate({ ...SOLO, machine: moduleOf({ workload }), seeds: [1, 1] })).failures).toEqual([]);
+  expect((await reportOf({ ...SOLO, machine: moduleOf({ workload }), seeds: [1, 1] })).failures).toEqual([]);
 });
 
 it("reports the progress of solo runs before any cluster has ended", async () => {
   const events: string[] = [];
   const onSoloProgress = (finished: number) => events.push(`solo ${finished}`);
   const onResult = (_: unknown, finished: number) => events.push(`cluster ${finished}`);
-  await simulate({ machine: moduleOf({}), threads: 0, seeds: [1, 2], forMs: 500, onSoloProgress, onResult });
+  await reportOf({ machine: moduleOf({}), threads: 0, seeds: [1, 2], forMs: 500, onSoloProgress, onResult });
   expect(events).toEqual(["solo 1", "solo 2", "cluster 1", "cluster 2"]);
 });

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { simulate } from "../../../../../src/tools/testing/index.ts";
 import { cutCoarsely } from "../../../../../src/tools/testing/simulator/solo/coarse-cuts.ts";
 import type { SoloStep } from "../../../../../src/tools/testing/simulator/solo/steps.ts";
+import { reportOf } from "../../fixtures/report-of.ts";
 import { moduleOf, SOLO } from "./module.ts";
 
 /** Cuts 1,000 commands. @returns the inputs that are left. */
@@ -50,6 +50,6 @@ it.each([1, 2, 3])("seed %i: a long run that fails at its twelfth rare command i
       invariant: ({ state }) => state < 12,`,
   });
   // The seeds that are one below a multiple of 17 have a run of 10,000 commands.
-  const { failures } = await simulate({ ...SOLO, machine, seeds: [17 * seed - 1, 17 * seed - 1] });
+  const { failures } = await reportOf({ ...SOLO, machine, seeds: [17 * seed - 1, 17 * seed - 1] });
   expect(failures.map(({ steps }) => steps?.length)).toEqual([12]);
 });

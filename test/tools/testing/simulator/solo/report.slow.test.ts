@@ -1,9 +1,10 @@
 import { expect, it } from "vitest";
 import { simulate } from "../../../../../src/tools/testing/index.ts";
+import { reportOf } from "../../fixtures/report-of.ts";
 import { moduleOf, SOLO } from "./module.ts";
 
 async function failureOf(machine: string, options = {}) {
-  const [failure = expect.unreachable()] = (await simulate({ ...SOLO, machine, ...options })).failures;
+  const [failure = expect.unreachable()] = (await reportOf({ ...SOLO, machine, ...options })).failures;
   return { ...failure, steps: failure.steps ?? [], message: failure.result.violation?.message };
 }
 
@@ -16,7 +17,7 @@ it.each(["command", "query"])("a %s that cannot be encoded is an error, as in a 
 
 it("warns of a migrate that was never called", async () => {
   const machine = new URL("../fixtures/migrating-tally.ts", import.meta.url);
-  const { warnings } = await simulate({ ...SOLO, machine, seeds: [1, 1], forMs: 1_000 });
+  const { warnings } = await reportOf({ ...SOLO, machine, seeds: [1, 1], forMs: 1_000 });
   expect(warnings).toContainEqual(expect.stringContaining("migrate() of the state machine was never called"));
 });
 

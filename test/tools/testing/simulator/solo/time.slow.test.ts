@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { simulate } from "../../../../../src/tools/testing/index.ts";
 import { BEGIN_MS } from "../../../../../src/tools/testing/simulator/sim-clock.ts";
 import { SoloClock } from "../../../../../src/tools/testing/simulator/solo/clock.ts";
 import { drawSteps, MAX_SPAN_MS } from "../../../../../src/tools/testing/simulator/solo/steps.ts";
+import { reportOf } from "../../fixtures/report-of.ts";
 import { BUGS } from "../fixtures/garage.ts";
 import { moduleOf, SOLO } from "./module.ts";
 
@@ -10,13 +10,13 @@ const GARAGE = new URL("../fixtures/garage.ts", import.meta.url);
 
 it.each(Object.keys(BUGS))("finds the garage's bug in the %s pass, and shrinks it to two commands", async (bug) => {
   const options = { ...SOLO, machine: { module: GARAGE, options: { bug } } };
-  const [failure = expect.unreachable()] = (await simulate({ ...options, seeds: [1, 300] })).failures;
+  const [failure = expect.unreachable()] = (await reportOf({ ...options, seeds: [1, 300] })).failures;
   expect(failure.result.violation?.message).toContain(`the ${bug} pass`);
   expect(failure.steps).toMatchObject([{ input: { op: "buy", kind: bug } }, { input: { op: "enter" } }]);
   for (const [at, { time = 0 }] of (failure.steps ?? []).entries()) {
     expect(failure.trace[at]).toContain(new Date(time).toISOString());
   }
-  const again = await simulate({ ...options, seeds: [failure.seed, failure.seed], reduction: failure.reduction });
+  const again = await reportOf({ ...options, seeds: [failure.seed, failure.seed], reduction: failure.reduction });
   expect(again.failures).toEqual([failure]);
 });
 
@@ -47,19 +47,19 @@ const FIXED = moduleOf({
 });
 
 it("a failure that depends on the date names it, and the option that pins it", async () => {
-  const [failure = expect.unreachable()] = (await simulate({ ...SOLO, machine: FIXED })).failures;
+  const [failure = expect.unreachable()] = (await reportOf({ ...SOLO, machine: FIXED })).failures;
   expect(failure.result.violation?.message).toMatch(/this run began at 20\d\d-\d\d-\d\dT.*soloDate.*--solo-date/);
 });
 
 it("a failure that ends its thread names the date too", async () => {
   const machine = moduleOf({ apply: "if (time > Date.UTC(2026, 0, 10)) process.exit(3)" });
-  const { failures } = await simulate({ ...SOLO, machine, threads: 1, shrink: false });
+  const { failures } = await reportOf({ ...SOLO, machine, threads: 1, shrink: false });
   expect(failures[0]?.result.violation?.message).toMatch(/exited.*this run began at 20.*--solo-date/s);
 });
 
 it("does not claim that a failure by random numbers depends on the date", async () => {
   const machine = moduleOf({ apply: "this.state = Math.random()", workload: "invariant: ({ state }) => state < 0.9" });
-  const { failures } = await simulate({ ...SOLO, machine, seeds: [1, 20], maxFailures: 20 });
+  const { failures } = await reportOf({ ...SOLO, machine, seeds: [1, 20], maxFailures: 20 });
   const messages = failures.map(({ result }) => result.violation?.message).join();
   expect(messages).toContain("this run began at");
   expect(messages).not.toContain("depends on the date");
@@ -68,18 +68,18 @@ it("does not claim that a failure by random numbers depends on the date", async 
 it.each(["2026-01-01", " 2026-01-01 00:00 ", "2026-01-01T01:00+01:00", BEGIN_MS, new Date(BEGIN_MS)])(
   "soloDate: %j pins the beginning",
   async (soloDate) => {
-    expect((await simulate({ ...SOLO, machine: FIXED, seeds: [1, 10], soloDate })).failures).toEqual([]);
+    expect((await reportOf({ ...SOLO, machine: FIXED, seeds: [1, 10], soloDate })).failures).toEqual([]);
   },
 );
 
 it("the replay of a pinned run repeats its date, and its failure gives no advice about it", async () => {
-  const [failure = expect.unreachable()] = (await simulate({ ...SOLO, machine: FIXED, soloDate: "2030-05" })).failures;
+  const [failure = expect.unreachable()] = (await reportOf({ ...SOLO, machine: FIXED, soloDate: "2030-05" })).failures;
   expect(failure.replay).toContain("--solo-date 2030-05-01T00:00:00.000Z");
   expect(failure.result.violation?.message).not.toContain("date");
 });
 
 it.each(["1.1.2026", "2026-02-30", -1, Number.NaN, null, true])("refuses soloDate: %j", async (soloDate) => {
-  const refused = simulate({ ...SOLO, machine: FIXED, soloDate: soloDate as string });
+  const refused = reportOf({ ...SOLO, machine: FIXED, soloDate: soloDate as string });
   await expect(refused).rejects.toMatchObject({
     code: "ERR_INVALID_OPTION",
     message: expect.stringContaining("soloDate"),
@@ -91,5 +91,5 @@ it("the workload's Date shows the time of its step", async () => {
     apply: "if (command !== time) this.state++",
     workload: "command: () => new Date().getTime(), invariant: (machine) => machine.state === 0",
   });
-  expect((await simulate({ ...SOLO, machine, seeds: [1, 5] })).failures).toEqual([]);
+  expect((await reportOf({ ...SOLO, machine, seeds: [1, 5] })).failures).toEqual([]);
 });
