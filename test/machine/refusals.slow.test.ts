@@ -4,7 +4,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { restore, type Supervisor } from "../../src/index.ts";
 import { startEtcd } from "../../src/services/etcd/index.ts";
 import { Host } from "../../src/services/hosts/index.ts";
+import { noGate } from "../../src/storage/gate.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
+import { openJournaled } from "../../src/storage/journal/journaled.ts";
+import { metaWrite } from "../../src/storage/tables/layout.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { oldBackup } from "./fixtures/old-log.ts";
@@ -49,6 +52,22 @@ test("on threads, a refused start changes nothing, and the commands of 0.3.0 are
   // Each opening of a store is counted.
   expect(await inspectStore(join(directory, "p1"))).toEqual({ ...before, incarnation: expect.any(Number) });
   await expectRefusals(await startCluster({ ...options, machine: module }), logged);
+});
+
+test("a start that is refused leaves a store in the format of 0.3.0, which can then stop cleanly", async () => {
+  const directory = temporaryFolder();
+  const options = { directory, peers: 1, durability: "process", checkReplay: false, logger } as const;
+  const first = await startCluster({ ...options, machine: module });
+  await first.propose("key", PATIENT);
+  await first.stop();
+  const path = join(directory, "p1");
+  const tables = await openJournaled({ path, durability: "process", gate: noGate });
+  tables.commit([metaWrite("format", 5)]);
+  await tables.close();
+  await expectRefusedStarts((machine) => startCluster({ ...options, machine }));
+  const { message } = await raftError(startCluster({ ...options, machine: { module, options: "restore" } }));
+  expect(message).toContain("has left chunks unread");
+  expect(await inspectStore(path)).toMatchObject({ format: 5 });
 });
 
 test("on hosts", async () => {

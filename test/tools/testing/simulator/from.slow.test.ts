@@ -201,7 +201,9 @@ test("the report says what a deploy has left untested", async () => {
   const warningsOf = async (...args: Parameters<typeof deploy>) => (await deploy(...args)).warnings.join();
   expect(await warningsOf(WALLET, wallet("version = 2;", model), SOLO)).toContain("model of the new machine was never");
   expect(await warningsOf(LEDGER, ledger("version = 1; migrate() {}"), SOLO)).toContain("has version 1 too");
-  expect(await warningsOf(WALLET, WALLET, { ...CLUSTERS, forMs: 1 })).toContain("no run has deployed");
+  expect(await warningsOf(WALLET, wallet("version = 1;", "invariant() {},"), { ...CLUSTERS, forMs: 1 })).toContain(
+    "no run has deployed",
+  );
 });
 
 test("the report warns if the snapshots cannot be compared", async () => {
