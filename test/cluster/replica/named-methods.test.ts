@@ -16,9 +16,10 @@ function describeMethods(): Map<string, string[]> {
   const info = { index: 7, term: 1, time: 0, version: 0, chunks: 1, bytes: 1, configuration: { voters: [] } };
 
   const { replica } = hold({
-    ...noting("apply", "applyEncoded", "query", "restore"),
+    ...noting("apply", "applyEncoded", "query"),
     prepareQuery: () => note("prepareQuery") ?? { next: () => note("prepareQuery") ?? { done: true } },
     snapshot: () => Uint8Array.of(1),
+    restore: (chunks: Iterable<Uint8Array>) => note("restore") ?? [...chunks],
     beginRestore: () => note("beginRestore") ?? noting("add", "finish"),
   });
   replica.apply(new EntryReader(batch, 1), 1);
