@@ -1,6 +1,6 @@
 import { isObject } from "../../base/is-object.ts";
+import { ENCODED, isTagged, type Json, type Tagged } from "../../encoding/values/format.ts";
 import { DECIMAL, Literal, MAX_REFERENCES, plainCell } from "../../services/object/plain/csv.ts";
-import { ENCODED, isTagged, type Json, type Tagged } from "../../services/object/values/format.ts";
 
 /** The cell of a field. @throws RangeError if its shared values are too many or too deep to write out. */
 export function valueCell(json: Json, shared: readonly Json[] = []): string {

@@ -1,11 +1,11 @@
 import { parseTime } from "../../base/time/parse-time.ts";
+import { serialize } from "../../encoding/values/copy.ts";
+import type { Json } from "../../encoding/values/format.ts";
 import { storedEntries } from "../../services/object/data/history-lines.ts";
 import { STAND_INS } from "../../services/object/data/stand-ins.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
 import { decodeEntry, type FieldChange, type HistoryEntry } from "../../services/object/history/entry.ts";
 import { continuedAfter, type HistoryQuery, type StoredEntry } from "../../services/object/store/history/format.ts";
-import { serialize } from "../../services/object/values/copy.ts";
-import type { Json } from "../../services/object/values/format.ts";
 import { integer, parseFlag } from "../../tools/text/parsers.ts";
 import { UsageError } from "../../tools/text/usage-error.ts";
 import { jsonOf, printable } from "./printable.ts";

@@ -1,5 +1,7 @@
 import { isObject } from "../../base/is-object.ts";
 import { strictOptions } from "../../base/options/option-names.ts";
+import { Decoder } from "../../encoding/values/decoder.ts";
+import { isTagged, type Json, type Tagged } from "../../encoding/values/format.ts";
 import type { IndexValue, PageOptions } from "../../services/object/classes/index-types.ts";
 import { MAX_PAGE, PAGE_SIZE } from "../../services/object/common/limits.ts";
 import { indexesOf } from "../../services/object/data/export.ts";
@@ -8,8 +10,6 @@ import type { StoredObjects } from "../../services/object/data/stored-objects.ts
 import { type AskIndex, countAll, findPage } from "../../services/object/indexes/queries.ts";
 import { type SearchedIndex, typedRange } from "../../services/object/plain/typed-range.ts";
 import { decodeFields, parseWhole, type Whole } from "../../services/object/state/whole.ts";
-import { Decoder } from "../../services/object/values/decoder.ts";
-import { isTagged, type Json, type Tagged } from "../../services/object/values/format.ts";
 import { stderr } from "../output.ts";
 import { checkMigrated } from "./migrated.ts";
 import { jsonOf, printable } from "./printable.ts";

@@ -1,5 +1,7 @@
 import { inspect } from "node:util";
 import { counted } from "../../base/quantities.ts";
+import { Decoder } from "../../encoding/values/decoder.ts";
+import type { Json } from "../../encoding/values/format.ts";
 import { classIn, idIn, nameOf, queueIn, SINGLETON } from "../../services/object/common/object-names.ts";
 import {
   consumersOf,
@@ -22,8 +24,6 @@ import {
   type LayoutsText,
   needsVerification,
 } from "../../services/object/store/protocol.ts";
-import { Decoder } from "../../services/object/values/decoder.ts";
-import type { Json } from "../../services/object/values/format.ts";
 import { wallNow } from "../../timers.ts";
 import { showFailures } from "./failures.ts";
 import { indented, jsonOf, printable } from "./printable.ts";

@@ -1,5 +1,7 @@
 import { strictOptions } from "../../../base/options/option-names.ts";
 import { WAIT_NAMES } from "../../../cluster/client/call-options.ts";
+import { NO_CLASSES } from "../../../encoding/values/classes.ts";
+import { serialize } from "../../../encoding/values/copy.ts";
 import { gated } from "../executor/archive-gate.ts";
 import { ask } from "../executor/store-reads.ts";
 import type { HandleTarget } from "../serving/forwarder.ts";
@@ -9,8 +11,6 @@ import { EXPIRY_PREFIX, integerAt, RECEIPT_PREFIX, sortable } from "../store/key
 import type { Receipt } from "../store/protocol.ts";
 import { pagesOf } from "../store/records.ts";
 import { mayBeProgress } from "../store/work/bulk-step.ts";
-import { NO_CLASSES } from "../values/classes.ts";
-import { serialize } from "../values/copy.ts";
 import type { Limits } from "./work-scans.ts";
 
 const SCOPE = strictOptions<Limits>("purgeScope: ", WAIT_NAMES);

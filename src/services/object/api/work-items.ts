@@ -1,4 +1,6 @@
 import { type ErrorDetails, messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { deserialize } from "../../../encoding/values/copy.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn, queueIn } from "../common/object-names.ts";
 import { STAND_INS } from "../data/stand-ins.ts";
@@ -8,8 +10,6 @@ import { errorOf, originOf, stackOf, stateOf } from "../store/work/work-filter.t
 import type { WorkOrigin, WorkState } from "../store/work/work-protocol.ts";
 import type { MissedRuns } from "../timers/missed-runs.ts";
 import { type TimerInfo, timerInfoOf } from "../timers/timer-info.ts";
-import type { Classes } from "../values/classes.ts";
-import { deserialize } from "../values/copy.ts";
 
 /** What a listed task and a listed timer have in common. `code`, `cause` and `errors` are those of the last error. */
 export interface WorkInfo extends ErrorDetails {

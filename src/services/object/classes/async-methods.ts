@@ -1,4 +1,4 @@
-import { parseExpression, prototypesFrom, sourceOf } from "./syntax.ts";
+import { parseExpression, prototypesFrom, sourceOf } from "../../../encoding/classes/syntax.ts";
 
 /** The body that tsc and esbuild give an async method for targets before ES2017. */
 const LOWERED = /^[^{]*\{\s*return (\w+\.)?(__awaiter|__async)\(this\b/;

@@ -1,4 +1,4 @@
-import type { CheckedCodec, ClassCodec } from "../values/codec.ts";
+import type { CheckedCodec, ClassCodec } from "../../../encoding/values/codec.ts";
 import type { Description } from "./description.ts";
 
 /** An index as its class declares it; see `static indexes`. */

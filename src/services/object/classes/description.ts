@@ -1,4 +1,4 @@
-import { type Classes, NO_CLASSES } from "../values/classes.ts";
+import { type Classes, NO_CLASSES } from "../../../encoding/values/classes.ts";
 import type { ObjectClass } from "./class-definition.ts";
 
 /** The metadata of a class that the app's thread needs. */

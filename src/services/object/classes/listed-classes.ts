@@ -1,16 +1,16 @@
 import { inspect } from "node:util";
 import type { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { Classes, type Contents } from "../values/classes.ts";
-import { CheckedCodec, type ClassCodec } from "../values/codec.ts";
-import { hasOwnKind } from "../values/encoder.ts";
-import { ENCODED } from "../values/format.ts";
-import { adviceOnContents } from "../values/hidden-contents.ts";
-import type { ClassFields } from "./class-fields.ts";
+import type { ClassFields } from "../../../encoding/classes/class-fields.ts";
+import { readFields } from "../../../encoding/classes/declared-fields.ts";
+import { type Constructor, hiddenStateOf, isClass, isNative } from "../../../encoding/classes/hidden-state.ts";
+import { keepsStateOutside } from "../../../encoding/classes/outside-state.ts";
+import { Classes, type Contents } from "../../../encoding/values/classes.ts";
+import { CheckedCodec, type ClassCodec } from "../../../encoding/values/codec.ts";
+import { hasOwnKind } from "../../../encoding/values/encoder.ts";
+import { ENCODED } from "../../../encoding/values/format.ts";
+import { adviceOnContents } from "../../../encoding/values/hidden-contents.ts";
 import { readInitialized } from "./constructed-fields.ts";
-import { readFields } from "./declared-fields.ts";
-import { type Constructor, hiddenStateOf, isClass, isNative } from "./hidden-state.ts";
-import { keepsStateOutside } from "./outside-state.ts";
 
 /** A class in `static classes` whose instances are stored field by field. */
 export interface ListedClass {

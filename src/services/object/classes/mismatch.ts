@@ -1,6 +1,6 @@
+import type { ClassFields } from "../../../encoding/classes/class-fields.ts";
 import { objectsOf } from "../state/detach.ts";
 import type { ObjectClass } from "./class-definition.ts";
-import type { ClassFields } from "./class-fields.ts";
 
 // Finds stored fields that the code of their class would misread. Each function describes the first one, with advice.
 

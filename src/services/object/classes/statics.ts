@@ -1,10 +1,10 @@
 import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
+import { readFields } from "../../../encoding/classes/declared-fields.ts";
+import { isTypo } from "../../../encoding/classes/typo.ts";
 import { inheritsCompatibility, type ObjectClass } from "./class-definition.ts";
-import { readFields } from "./declared-fields.ts";
 import { ignoredHistory, readHistorySetting } from "./history-setting.ts";
 import { readIndexes } from "./index-definition.ts";
-import { isTypo } from "./typo.ts";
 
 /** A static field that flotilla reads. A class may use the same words for its own data, so the value must fit too. */
 interface Static {

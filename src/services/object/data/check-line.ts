@@ -1,4 +1,5 @@
 import { areDetails } from "../../../base/errors/thrown.ts";
+import { isPrimitive, type Json } from "../../../encoding/values/format.ts";
 import { readIndex } from "../classes/index-definition.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES, quote } from "../common/limits.ts";
 import { checkQueue } from "../methods/plan-task.ts";
@@ -6,7 +7,6 @@ import { nextOccurrence } from "../schedules/cron.ts";
 import { readRate } from "../schedules/rate.ts";
 import { readRetryPolicy } from "../schedules/retry.ts";
 import { OBSTACLES } from "../store/history/format.ts";
-import { isPrimitive, type Json } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import {
   type Address,

@@ -1,7 +1,7 @@
+import { deserialize, serializeSized } from "../../../encoding/values/copy.ts";
+import type { Json } from "../../../encoding/values/format.ts";
 import { MAX_OBJECT_LENGTH, MAX_RESULT_BYTES, MAX_TIMER_BYTES, quote } from "../common/limits.ts";
 import { nameOf, SINGLETON } from "../common/object-names.ts";
-import { deserialize, serializeSized } from "../values/copy.ts";
-import type { Json } from "../values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import type { Line, ObjectLine, Sharing } from "./lines.ts";
 import { STAND_INS } from "./stand-ins.ts";

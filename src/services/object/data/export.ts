@@ -1,3 +1,4 @@
+import type { Json } from "../../../encoding/values/format.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
@@ -18,7 +19,6 @@ import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protoc
 import { rowsByObject, splitKey } from "../store/records.ts";
 import type { Handout, StoredRate } from "../store/work/rates.ts";
 import type { StoredTimer } from "../store/work/timers.ts";
-import type { Json } from "../values/format.ts";
 import { historyLines, withLatestEntries } from "./history-lines.ts";
 import {
   type CallbackLine,

@@ -1,3 +1,4 @@
+import type { Json } from "../../../encoding/values/format.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { quote } from "../common/limits.ts";
 import { nameOf } from "../common/object-names.ts";
@@ -13,7 +14,6 @@ import {
 } from "../store/history/format.ts";
 import { EMPTY_LEDGER, emptyLog, withEntry } from "../store/history/records.ts";
 import { CLASS_LOG_PREFIX, historyKey, LEDGER, latestEntryKey, objectHistoryKey } from "../store/keys.ts";
-import type { Json } from "../values/format.ts";
 import { hashOfFields } from "./history-lines.ts";
 import type { ChangeLine, EntryLine, HeaderLine, HistoryLine, ObjectLine } from "./lines.ts";
 

@@ -1,3 +1,4 @@
+import type { Json } from "../../../encoding/values/format.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { randomId } from "../common/ids.ts";
 import { quote } from "../common/limits.ts";
@@ -22,7 +23,6 @@ import { mayBeProgress, progressIn } from "../store/work/bulk-step.ts";
 import type { QueueSizes } from "../store/work/queue-sizes.ts";
 import type { StoredRate } from "../store/work/rates.ts";
 import { emptySlot, indexKey, type StoredTimer } from "../store/work/timers.ts";
-import type { Json } from "../values/format.ts";
 import { HistoryRecords } from "./history-records.ts";
 import type {
   CallbackLine,

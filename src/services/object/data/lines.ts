@@ -1,3 +1,4 @@
+import type { Json } from "../../../encoding/values/format.ts";
 import type { IndexDefinition } from "../classes/index-definition.ts";
 import type { Rate } from "../schedules/rate.ts";
 import type { Declaration } from "../state/rows.ts";
@@ -5,7 +6,6 @@ import type { Gap } from "../store/events/positions.ts";
 import type { ClassLog, EntryKind, StoredObstacle } from "../store/history/format.ts";
 import type { Task, Timer } from "../store/protocol.ts";
 import type { Handout } from "../store/work/rates.ts";
-import type { Json } from "../values/format.ts";
 
 // The lines of an export. docs/internals/formats.md describes them to users. This is a stored format: add, never change.
 

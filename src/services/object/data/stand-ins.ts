@@ -1,4 +1,4 @@
-import { Classes } from "../values/classes.ts";
+import { Classes } from "../../../encoding/values/classes.ts";
 
 /** Has an empty class for every name, so that instances are decoded, shown and encoded without the user's code. */
 class StandIns extends Classes {

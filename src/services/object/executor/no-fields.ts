@@ -1,5 +1,5 @@
+import { Misuse } from "../../../encoding/values/refusal.ts";
 import type { Description } from "../classes/description.ts";
-import { Misuse } from "../values/refusal.ts";
 
 /** `await` and `JSON.stringify` read these from any object. */
 const ALWAYS_READ = ["then", "toJSON"];

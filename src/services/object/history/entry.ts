@@ -1,3 +1,5 @@
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { decodeCopy } from "../../../encoding/values/copy.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import { lossIn, REFUSALS, type Reversal } from "../methods/patch/reversal.ts";
 import {
@@ -8,8 +10,6 @@ import {
   type StoredValue,
   TAKE_BACK,
 } from "../store/history/format.ts";
-import type { Classes } from "../values/classes.ts";
-import { decodeCopy } from "../values/copy.ts";
 import { DecodeError } from "../values/decode-error.ts";
 
 /** What one call has done to one object. */

@@ -1,4 +1,4 @@
-import { Misuse } from "../values/refusal.ts";
+import { Misuse } from "../../../encoding/values/refusal.ts";
 
 const CLOSED =
   "the state of a replicated object is changed by its methods alone: " +

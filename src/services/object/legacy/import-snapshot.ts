@@ -1,4 +1,7 @@
 import { createHash } from "node:crypto";
+import { NO_CLASSES } from "../../../encoding/values/classes.ts";
+import { serialize } from "../../../encoding/values/copy.ts";
+import { Encoder } from "../../../encoding/values/encoder.ts";
 import type { SnapshotImport, StateRecord } from "../../../machine/offers.ts";
 import type { RowPlace } from "../../../machine/rows.ts";
 import { SINGLETON } from "../common/object-names.ts";
@@ -15,9 +18,6 @@ import {
 import type { KeptEvents, StoredEvent } from "../store/events/event-log.ts";
 import { EVENTS, eventKey, FORMAT, rowPrefix, VERSION } from "../store/keys.ts";
 import { IMPORTED } from "../store/protocol.ts";
-import { NO_CLASSES } from "../values/classes.ts";
-import { serialize } from "../values/copy.ts";
-import { Encoder } from "../values/encoder.ts";
 import { EVENTS_FIELD, type Head, readRecord, type StateBuilder } from "./state-format.ts";
 
 /** Values of format 1 are trees, and not so deep that a part must be encoded by reference. */

@@ -1,4 +1,4 @@
-import { Misuse } from "../values/refusal.ts";
+import { Misuse } from "../../../encoding/values/refusal.ts";
 import { copyValue, type Form } from "./values.ts";
 
 // Values as an object's state holds them: frozen, so that a snapshot can share them and nothing changes unnoticed.

@@ -1,5 +1,5 @@
 import { promiseHooks } from "node:v8";
-import { Misuse } from "../values/refusal.ts";
+import { Misuse } from "../../../encoding/values/refusal.ts";
 
 // A method must do all of its work before it returns: deferred work would run at a different time on each peer.
 

@@ -1,9 +1,9 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { messageOf } from "../../../base/errors/thrown.ts";
+import { Classes } from "../../../encoding/values/classes.ts";
 import { importDefault, importDefaultClass } from "../../../machine/load.ts";
 import { type Catalog, readCatalog } from "../classes/catalog.ts";
 import type { Description } from "../classes/description.ts";
-import { Classes } from "../values/classes.ts";
 import type { SentDescriptions } from "./thread-protocol.ts";
 
 /** The classes that a module exports by default. @throws RaftError `ERR_MACHINE_MODULE` */

@@ -1,4 +1,6 @@
 import { invariant, RaftError } from "../../../base/errors/errors.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { defineField } from "../../../encoding/values/decoder.ts";
 import { entryOf, type FieldReader, placementsOf, testFilter } from "../classes/index-key.ts";
 import type { IndexPage } from "../classes/index-types.ts";
 import { MAX_FOUND_LENGTH } from "../common/limits.ts";
@@ -10,8 +12,6 @@ import type { State } from "../state/state.ts";
 import { STEP_ENTRIES, STEP_LENGTH } from "../store/indexes/index-reads.ts";
 import type { FindQuery, FoundPage, IndexRefusal, StoredIndex } from "../store/protocol.ts";
 import { storedFormOf } from "../store/stored-form.ts";
-import type { Classes } from "../values/classes.ts";
-import { defineField } from "../values/decoder.ts";
 import type { CachedObject } from "./cached-object.ts";
 import { readerOf } from "./instance-reader.ts";
 

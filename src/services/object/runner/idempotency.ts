@@ -1,9 +1,9 @@
+import { type Classes, NO_CLASSES } from "../../../encoding/values/classes.ts";
+import { serialize } from "../../../encoding/values/copy.ts";
 import { hashOf } from "../common/ids.ts";
 import { checkName, MAX_KEY_BYTES } from "../common/limits.ts";
 import type { Receipt } from "../store/protocol.ts";
 import { canonicalText, isRegular, sortedText } from "../values/canonical.ts";
-import { type Classes, NO_CLASSES } from "../values/classes.ts";
-import { serialize } from "../values/copy.ts";
 
 /**
  * An idempotency key as it is stored, a hash of the call's arguments, and for how many milliseconds to keep the result.

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
 import { type FieldReader, stepsOf } from "../classes/index-key.ts";
-import type { Classes } from "../values/classes.ts";
 
 /** Reads an instance whose method is running, and which therefore has no rows yet, as `StoredObject` would read those. */
 export function readerOf(instance: object, classes: Classes): FieldReader {

@@ -1,9 +1,9 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { deserialize, serialize } from "../../../encoding/values/copy.ts";
+import { Misuse } from "../../../encoding/values/refusal.ts";
 import type { Method } from "../classes/class-definition.ts";
-import type { Classes } from "../values/classes.ts";
-import { deserialize, serialize } from "../values/copy.ts";
-import { Misuse } from "../values/refusal.ts";
 import type { Invocation, Outcome } from "./runner.ts";
 
 // How values enter and leave a method.

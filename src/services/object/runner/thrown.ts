@@ -2,7 +2,7 @@ import { types } from "node:util";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { isError, messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { prototypesFrom } from "../classes/syntax.ts";
+import { prototypesFrom } from "../../../encoding/classes/syntax.ts";
 import { delayOf, isPermanent, PermanentError, RetryLater } from "../schedules/retry.ts";
 
 // What a method throws in its dedicated thread is sent to the app's thread as data. `structuredClone` would drop an

@@ -7,7 +7,7 @@
 // anew, which precedes its being moved or shared.
 
 import { randomUUID } from "node:crypto";
-import type { Json } from "../values/format.ts";
+import type { Json } from "../../../encoding/values/format.ts";
 import { type Imprint, imprintOf, isUnchanged } from "./imprint.ts";
 import type { Encoding } from "./rows.ts";
 import type { Stamp, Stamps } from "./stamp.ts";

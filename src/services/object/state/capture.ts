@@ -1,10 +1,10 @@
 import { types } from "node:util";
 import { append } from "../../../base/group.ts";
 import { isObject } from "../../../base/is-object.ts";
-import type { Classes } from "../values/classes.ts";
-import { Encoder } from "../values/encoder.ts";
-import type { Json } from "../values/format.ts";
-import { Refusal } from "../values/refusal.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { Encoder } from "../../../encoding/values/encoder.ts";
+import type { Json } from "../../../encoding/values/format.ts";
+import { Refusal } from "../../../encoding/values/refusal.ts";
 import { BlockEncoder, type BlockStamp, type EncodingInBlocks, type Pass } from "./blocks.ts";
 import { isImmutable, refuseOverlap } from "./exact-copy.ts";
 import { Field } from "./fields.ts";

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
-import type { Classes } from "../values/classes.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
 import { copyExactly } from "./exact-copy.ts";
 import { defineFields, type Fields } from "./properties.ts";
 

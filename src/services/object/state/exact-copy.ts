@@ -1,10 +1,10 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
-import type { Classes } from "../values/classes.ts";
-import { Decoder } from "../values/decoder.ts";
-import { Encoder } from "../values/encoder.ts";
-import type { Json } from "../values/format.ts";
-import { Refusal } from "../values/refusal.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { Decoder } from "../../../encoding/values/decoder.ts";
+import { Encoder } from "../../../encoding/values/encoder.ts";
+import type { Json } from "../../../encoding/values/format.ts";
+import { Refusal } from "../../../encoding/values/refusal.ts";
 
 /**
  * Copies values as storing and loading them would, with the references that they share. Constants are not copied. Nor

@@ -1,6 +1,6 @@
 import { isObject } from "../../../base/is-object.ts";
-import { defineField } from "../values/decoder.ts";
-import { watches } from "../values/watched.ts";
+import { defineField } from "../../../encoding/values/decoder.ts";
+import { watches } from "../../../encoding/values/watched.ts";
 
 /** Called each time before the method gets the object that a field held at first. It may throw. */
 type OnObtain = (field: string, value: object) => void;

@@ -1,5 +1,5 @@
 import { isObject } from "../../../base/is-object.ts";
-import { hasSymbols, isPlainProperty } from "../values/encoder.ts";
+import { hasSymbols, isPlainProperty } from "../../../encoding/values/encoder.ts";
 import { lockedInstance, notAField, removeProperties } from "./properties.ts";
 import { type Declaration, FIELD_PREFIX, ROOT_KEY, Row, type Shape, type Tracker } from "./rows.ts";
 import { observerOf } from "./tracked-collection.ts";

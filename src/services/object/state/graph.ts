@@ -1,6 +1,6 @@
 import { invariant } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { Misuse } from "../values/refusal.ts";
+import { Misuse } from "../../../encoding/values/refusal.ts";
 import { blockBytesOf, type EncodingInBlocks } from "./blocks.ts";
 import { objectsIn } from "./detach.ts";
 import { Field, Root } from "./fields.ts";

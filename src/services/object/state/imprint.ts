@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
-import { hasNamedProperties, hasSymbols, isPlainProperty, LONG_CONTAINER } from "../values/encoder.ts";
+import { hasNamedProperties, hasSymbols, isPlainProperty, LONG_CONTAINER } from "../../../encoding/values/encoder.ts";
 
 /**
  * All that the encoding of some objects depends on. For each of them, and for each object within them, it has a part:

@@ -1,4 +1,4 @@
-import type { Json } from "../values/format.ts";
+import type { Json } from "../../../encoding/values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import { Pages } from "./pages.ts";
 import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, parseEntryKey, ROOT_KEY, type Shape } from "./rows.ts";

@@ -1,7 +1,7 @@
 import { invariant } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
-import { withProperty } from "../values/encoder.ts";
-import { Misuse, Refusal } from "../values/refusal.ts";
+import { withProperty } from "../../../encoding/values/encoder.ts";
+import { Misuse, Refusal } from "../../../encoding/values/refusal.ts";
 import { Capture } from "./capture.ts";
 import { detach } from "./detach.ts";
 import { Field, type Root } from "./fields.ts";

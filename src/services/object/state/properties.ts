@@ -1,7 +1,7 @@
 import { isObject } from "../../../base/is-object.ts";
-import { defineField } from "../values/decoder.ts";
-import { hasSymbols, isPlainProperty } from "../values/encoder.ts";
-import { Misuse } from "../values/refusal.ts";
+import { defineField } from "../../../encoding/values/decoder.ts";
+import { hasSymbols, isPlainProperty } from "../../../encoding/values/encoder.ts";
+import { Misuse } from "../../../encoding/values/refusal.ts";
 
 // The own properties of an instance, which are its fields.
 

@@ -1,8 +1,8 @@
 import { isObject } from "../../../base/is-object.ts";
-import type { Classes } from "../values/classes.ts";
-import { Decoder, tagOf } from "../values/decoder.ts";
-import { encodePrimitive } from "../values/encoder.ts";
-import type { Json } from "../values/format.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { Decoder, tagOf } from "../../../encoding/values/decoder.ts";
+import { encodePrimitive } from "../../../encoding/values/encoder.ts";
+import type { Json } from "../../../encoding/values/format.ts";
 import { isImmutable } from "./exact-copy.ts";
 import { Field } from "./fields.ts";
 import type { Graph } from "./graph.ts";

@@ -1,5 +1,5 @@
 import { isObject } from "../../../base/is-object.ts";
-import { Misuse, Refusal } from "../values/refusal.ts";
+import { Misuse, Refusal } from "../../../encoding/values/refusal.ts";
 import { detach, objectsOf } from "./detach.ts";
 import { FieldWatch } from "./field-watch.ts";
 import { type Lines, lineOf, WHOLE_KEY } from "./lines.ts";

@@ -1,5 +1,5 @@
 import { InvariantError, RaftError } from "../../../base/errors/errors.ts";
-import type { Classes } from "../values/classes.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
 import type { Lines } from "./lines.ts";
 import type { Declaration, RowSource } from "./rows.ts";
 

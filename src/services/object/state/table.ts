@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../../base/is-object.ts";
-import { primitiveText } from "../values/encoder.ts";
+import { primitiveText } from "../../../encoding/values/encoder.ts";
 import { entryKey, NO_REFS, Node, Row, type Tracker } from "./rows.ts";
 import { intercept, type Observer, stopIntercepting } from "./tracked-collection.ts";
 

@@ -1,4 +1,4 @@
-import type { Json } from "../values/format.ts";
+import type { Json } from "../../../encoding/values/format.ts";
 import { mapReferences } from "../values/references.ts";
 import { parseRows } from "./join-rows.ts";
 import { FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX } from "./rows.ts";

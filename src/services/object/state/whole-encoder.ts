@@ -1,8 +1,8 @@
 import { types } from "node:util";
-import type { Classes } from "../values/classes.ts";
-import { Encoder } from "../values/encoder.ts";
-import type { Json } from "../values/format.ts";
-import { Refusal } from "../values/refusal.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { Encoder } from "../../../encoding/values/encoder.ts";
+import type { Json } from "../../../encoding/values/format.ts";
+import { Refusal } from "../../../encoding/values/refusal.ts";
 import { isImmutable, refuseOverlap } from "./exact-copy.ts";
 import type { Fields } from "./properties.ts";
 import { INSTANCE_ID } from "./rows.ts";

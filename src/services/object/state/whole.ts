@@ -1,6 +1,6 @@
-import type { Classes } from "../values/classes.ts";
-import { Decoder } from "../values/decoder.ts";
-import type { Json } from "../values/format.ts";
+import type { Classes } from "../../../encoding/values/classes.ts";
+import { Decoder } from "../../../encoding/values/decoder.ts";
+import type { Json } from "../../../encoding/values/format.ts";
 import { areSameNames, type Fields } from "./properties.ts";
 import { type Declaration, INSTANCE_ID } from "./rows.ts";
 

@@ -1,4 +1,5 @@
 import { isObject } from "../../../base/is-object.ts";
+import { ENCODED, isTagged, type Json, type Tagged } from "../../../encoding/values/format.ts";
 import type { StateReader } from "../../../machine/state-machine.ts";
 import { type FieldReader, stepsOf } from "../classes/index-key.ts";
 import { joinRows } from "../state/join-rows.ts";
@@ -6,7 +7,6 @@ import { WHOLE_KEY } from "../state/lines.ts";
 import { withPages } from "../state/pages.ts";
 import { type Declaration, FIELD_PREFIX, INSTANCE_ID, NODE_PREFIX, ROOT_KEY, type Shape } from "../state/rows.ts";
 import { parseWhole, stringifyWhole, type Whole } from "../state/whole.ts";
-import { ENCODED, isTagged, type Json, type Tagged } from "../values/format.ts";
 import { isRecord, mapReferences } from "../values/references.ts";
 import { rowPrefix } from "./keys.ts";
 

@@ -1,10 +1,10 @@
 import { type ErrorDetails, withDetails } from "../../../base/errors/thrown.ts";
+import { deserialize } from "../../../encoding/values/copy.ts";
 import { classesOf } from "../classes/description.ts";
 import { queueIn } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { allTimers } from "../executor/store-reads.ts";
 import type { Task } from "../store/protocol.ts";
-import { deserialize } from "../values/copy.ts";
 
 /** A task that has failed permanently. `code`, `cause` and `errors` are those of its last error. */
 export interface FailedTask extends ErrorDetails {

@@ -1,10 +1,10 @@
 import type { ErrorDetails } from "../../../base/errors/thrown.ts";
+import { deserialize } from "../../../encoding/values/copy.ts";
 import { classesOf } from "../classes/description.ts";
 import { classIn, idIn } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { allTimers } from "../executor/store-reads.ts";
 import type { KeyedTimer } from "../store/protocol.ts";
-import { deserialize } from "../values/copy.ts";
 
 /** Names a timer. */
 export interface TimerAddress {

@@ -1,5 +1,5 @@
 import { isObject } from "../../../base/is-object.ts";
-import { ENCODED, isPrimitive, isTagged, type Json } from "./format.ts";
+import { ENCODED, isPrimitive, isTagged, type Json } from "../../../encoding/values/format.ts";
 
 /*
  * Texts by which values are compared. Two values have the same canonical text if they differ only in the order of

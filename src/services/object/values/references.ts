@@ -1,7 +1,7 @@
 import { isObject } from "../../../base/is-object.ts";
+import { KINDS_OF_BYTES } from "../../../encoding/values/encoder.ts";
+import { isTagged, type Json, type Tagged } from "../../../encoding/values/format.ts";
 import { quote } from "../common/limits.ts";
-import { KINDS_OF_BYTES } from "./encoder.ts";
-import { isTagged, type Json, type Tagged } from "./format.ts";
 
 const LOCKS: readonly unknown[] = [undefined, "freeze", "seal", "preventExtensions"];
 const PROPERTIES: readonly string[] = ["$", "of", "class", "length", "lock"];

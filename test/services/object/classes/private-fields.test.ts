@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { transformSync } from "esbuild";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { privateFieldOf } from "../../../../src/services/object/classes/private-fields.ts";
+import { privateFieldOf } from "../../../../src/encoding/classes/private-fields.ts";
 
 /** Classes with the private field `#x`. */
 const WITH_FIELD = {

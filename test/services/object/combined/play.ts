@@ -1,5 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
+import { NO_CLASSES } from "../../../../src/encoding/values/classes.ts";
+import { deserialize } from "../../../../src/encoding/values/copy.ts";
 import {
   deleteObject,
   emit,
@@ -7,8 +9,6 @@ import {
   schedule,
   unschedule,
 } from "../../../../src/services/object/methods/in-methods.ts";
-import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
-import { deserialize } from "../../../../src/services/object/values/copy.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { type Action, type Call, type History, IDS, type Id, type Side } from "./history.ts";
 import { CANNOT_LOAD, Oracle } from "./oracle.ts";

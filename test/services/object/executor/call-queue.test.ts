@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
 import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
+import { NO_CLASSES } from "../../../../src/encoding/values/classes.ts";
+import { serialize } from "../../../../src/encoding/values/copy.ts";
 import { CallQueue, QueuedCall } from "../../../../src/services/object/executor/call-queue.ts";
-import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
-import { serialize } from "../../../../src/services/object/values/copy.ts";
 
 const newQueue = () => new CallQueue({ ...NODE_CLOCK, after: () => () => {} }, 1 << 20);
 

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
 import { callError } from "../../../../src/cluster/client/call-errors.ts";
+import { NO_CLASSES } from "../../../../src/encoding/values/classes.ts";
+import { deserialize } from "../../../../src/encoding/values/copy.ts";
 import { VERSION } from "../../../../src/services/object/store/keys.ts";
 import { listTimers, nextDue } from "../../../../src/services/object/store/work/timers.ts";
-import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
-import { deserialize } from "../../../../src/services/object/values/copy.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { cellClass, drawSteps, IDS, Model, type Step } from "./model.ts";
 

@@ -2,9 +2,9 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
+import { NO_CLASSES } from "../../../../src/encoding/values/classes.ts";
 import { fieldsOf } from "../../../../src/services/object/methods/plan-query.ts";
 import type { FindQuery, FoundPage } from "../../../../src/services/object/store/protocol.ts";
-import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 class Item {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { Classes } from "../../../../src/encoding/values/classes.ts";
 import { hasSameArguments, idempotencyOf, receiptOf } from "../../../../src/services/object/runner/idempotency.ts";
-import { Classes } from "../../../../src/services/object/values/classes.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
 
 class Note {

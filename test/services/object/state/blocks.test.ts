@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { below, seededRandom } from "../../../../src/base/random.ts";
+import { NO_CLASSES } from "../../../../src/encoding/values/classes.ts";
 import { Capture } from "../../../../src/services/object/state/capture.ts";
 import { LargeState } from "../../../../src/services/object/state/large-state.ts";
 import { MAX_TALLIED } from "../../../../src/services/object/state/stamp.ts";
-import { NO_CLASSES } from "../../../../src/services/object/values/classes.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: the steps treat the fields in any way.
 type Any = any;

@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { expect, inject, test } from "vitest";
+import type { Json } from "../../../../src/encoding/values/format.ts";
 import type { IndexValue } from "../../../../src/services/object/classes/index-types.ts";
 import { groupAll, planGroups } from "../../../../src/services/object/indexes/groups.ts";
 import type { AskIndex } from "../../../../src/services/object/indexes/queries.ts";
@@ -11,7 +12,6 @@ import {
   type Effect,
   type GroupStep,
 } from "../../../../src/services/object/store/protocol.ts";
-import type { Json } from "../../../../src/services/object/values/format.ts";
 import { IndexStore, write } from "./index-store.ts";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);

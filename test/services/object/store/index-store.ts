@@ -1,3 +1,4 @@
+import type { Json } from "../../../../src/encoding/values/format.ts";
 import { Overlay } from "../../../../src/machine/overlay.ts";
 import type { StateReader, StateWriter } from "../../../../src/machine/state-machine.ts";
 import type { IndexDefinition } from "../../../../src/services/object/classes/index-definition.ts";
@@ -17,7 +18,6 @@ import {
   type Query,
   ROWS,
 } from "../../../../src/services/object/store/protocol.ts";
-import type { Json } from "../../../../src/services/object/values/format.ts";
 import { PackedTable } from "../../../../src/storage/packed-table.ts";
 
 /** An object store with objects of the class `Item`, which takes commands directly, and counts its reads of objects. */

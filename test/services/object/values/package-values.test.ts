@@ -2,7 +2,7 @@ import { createRequire } from "node:module";
 import { Decimal } from "decimal.js";
 import { DateTime, Interval } from "luxon";
 import { expect, test } from "vitest";
-import type { ClassCodec } from "../../../../src/services/object/values/codec.ts";
+import type { ClassCodec } from "../../../../src/encoding/values/codec.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 

@@ -1,11 +1,11 @@
 import { types } from "node:util";
+import { whyMissing } from "../../../../encoding/classes/class-fields.ts";
+import type { Classes } from "../../../../encoding/values/classes.ts";
+import { serialize } from "../../../../encoding/values/copy.ts";
+import { Misuse } from "../../../../encoding/values/refusal.ts";
 import type { ObjectClass } from "../../classes/class-definition.ts";
-import { whyMissing } from "../../classes/class-fields.ts";
 import type { State } from "../../state/state.ts";
 import { exactText } from "../../values/canonical.ts";
-import type { Classes } from "../../values/classes.ts";
-import { serialize } from "../../values/copy.ts";
-import { Misuse } from "../../values/refusal.ts";
 import { checkDisjoint, conflictOf, type Edit, invalidChange, type Optional } from "./changes.ts";
 import { type Location, locationIn, type Refuse } from "./locations.ts";
 import { checkTakenBack, type Write } from "./take-back.ts";

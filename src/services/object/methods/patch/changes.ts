@@ -2,8 +2,8 @@ import { RaftError } from "../../../../base/errors/errors.ts";
 import { isObject } from "../../../../base/is-object.ts";
 import { invalidOption } from "../../../../base/options/invalid-option.ts";
 import { strictOptions } from "../../../../base/options/option-names.ts";
+import { primitiveText } from "../../../../encoding/values/encoder.ts";
 import { quote } from "../../common/limits.ts";
-import { primitiveText } from "../../values/encoder.ts";
 import type { Reversal } from "./reversal.ts";
 
 // The errors of a patch quote neither values nor keys. Those are personal data, and a log is beyond the reach of `erase`.

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { isObject } from "../../../../base/is-object.ts";
-import type { Classes } from "../../values/classes.ts";
-import { ENCODED } from "../../values/format.ts";
+import type { Classes } from "../../../../encoding/values/classes.ts";
+import { ENCODED } from "../../../../encoding/values/format.ts";
 import type { Optional } from "./changes.ts";
 
 /** A property, element or key of a stored value. It is used as a method would, so that a large object tracks the access. */

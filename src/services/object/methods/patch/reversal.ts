@@ -1,8 +1,8 @@
 import { isObject } from "../../../../base/is-object.ts";
+import { tagOf } from "../../../../encoding/values/decoder.ts";
+import type { Json } from "../../../../encoding/values/format.ts";
 import { INSTANCE_ID } from "../../state/rows.ts";
 import type { StoredChange, StoredObstacle } from "../../store/history/format.ts";
-import { tagOf } from "../../values/decoder.ts";
-import type { Json } from "../../values/format.ts";
 
 /** What `patch` needs besides the values, to take a change of the history back exactly. */
 export interface Reversal {

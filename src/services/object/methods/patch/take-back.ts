@@ -1,8 +1,8 @@
 import { types } from "node:util";
 import { isObject } from "../../../../base/is-object.ts";
+import type { Classes } from "../../../../encoding/values/classes.ts";
 import { countReferences } from "../../plain/count-references.ts";
 import type { State } from "../../state/state.ts";
-import type { Classes } from "../../values/classes.ts";
 import type { Optional } from "./changes.ts";
 import { isOpaque, type Location, type Refuse } from "./locations.ts";
 

@@ -1,9 +1,9 @@
 import { append } from "../../../../base/group.ts";
+import type { Json } from "../../../../encoding/values/format.ts";
 import type { LargeState } from "../../state/large-state.ts";
 import { NODE_PREFIX, parseEntryKey, ROOT_KEY, type Shape } from "../../state/rows.ts";
 import type { TouchedRows } from "../../state/state.ts";
 import type { Affected } from "../../store/history/changes.ts";
-import type { Json } from "../../values/format.ts";
 import { mapReferences } from "../../values/references.ts";
 
 /** An entry of a Map or a Set, after the key of its row, which is empty if it has none. */

@@ -1,9 +1,9 @@
 import { isObject } from "../../../../base/is-object.ts";
+import { tagOf } from "../../../../encoding/values/decoder.ts";
+import { isPrimitive, type Json, type Tagged } from "../../../../encoding/values/format.ts";
 import { INSTANCE_ID } from "../../state/rows.ts";
 import { OMITTED, type StoredChange, type StoredObstacle } from "../../store/history/format.ts";
 import type { StoredObject } from "../../store/stored-object.ts";
-import { tagOf } from "../../values/decoder.ts";
-import { isPrimitive, type Json, type Tagged } from "../../values/format.ts";
 import { isRecord, mapReferences } from "../../values/references.ts";
 import type { AffectedRows, Entry } from "./affected-rows.ts";
 

@@ -1,11 +1,11 @@
 import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { isObject } from "../../../../base/is-object.ts";
+import type { Classes } from "../../../../encoding/values/classes.ts";
+import type { Json } from "../../../../encoding/values/format.ts";
 import { objectsOf } from "../../state/detach.ts";
 import { isConstant, LinkingEncoder } from "../../state/exact-copy.ts";
 import { FieldWatch } from "../../state/field-watch.ts";
 import type { Fields } from "../../state/properties.ts";
-import type { Classes } from "../../values/classes.ts";
-import type { Json } from "../../values/format.ts";
 import { observeOld } from "./old.ts";
 import { readsOfOld } from "./reads-of-old.ts";
 

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
+import { PROBED } from "../../../../encoding/values/classes.ts";
 import type { Fields } from "../../state/properties.ts";
-import { PROBED } from "../../values/classes.ts";
 
 /** The argument `old` of `migrate`. */
 interface Old {

@@ -1,6 +1,6 @@
 import type { AnyNode, Identifier, ObjectPattern } from "acorn";
-import { keyOf } from "../../classes/declared-fields.ts";
-import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "../../classes/syntax.ts";
+import { keyOf } from "../../../../encoding/classes/declared-fields.ts";
+import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "../../../../encoding/classes/syntax.ts";
 
 /** The fields that a `migrate` may read from its argument `old`. */
 export interface ReadsOfOld {

@@ -1,4 +1,4 @@
-import { isPrimitive, type Json } from "../../values/format.ts";
+import { isPrimitive, type Json } from "../../../../encoding/values/format.ts";
 import { isRecord } from "../../values/references.ts";
 import type { StoredObject } from "../stored-object.ts";
 import { areEqual, type Copy, copyOf, MAX_TABLE_LENGTH, valueText } from "./copies.ts";

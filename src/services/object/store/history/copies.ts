@@ -1,8 +1,8 @@
 import { isObject } from "../../../../base/is-object.ts";
+import type { Json } from "../../../../encoding/values/format.ts";
 import { joinValues } from "../../state/join-rows.ts";
 import { INSTANCE_ID } from "../../state/rows.ts";
 import { exactText } from "../../values/canonical.ts";
-import type { Json } from "../../values/format.ts";
 import { isRecord, mapReferences } from "../../values/references.ts";
 import type { StoredObject } from "../stored-object.ts";
 import { OMITTED } from "./format.ts";

@@ -1,5 +1,5 @@
+import type { Json } from "../../../../encoding/values/format.ts";
 import type { HistorySetting } from "../../classes/history-setting.ts";
-import type { Json } from "../../values/format.ts";
 import type { Gap } from "../events/positions.ts";
 
 // What the store holds of the history of objects; see store/keys.ts. This is a stored format: add, never change.

@@ -1,10 +1,10 @@
 import { detailsOf } from "../../../../base/errors/thrown.ts";
+import type { Json } from "../../../../encoding/values/format.ts";
 import { blindDelete, insert } from "../../../../machine/built-in-writer.ts";
 import { beginStep } from "../../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, queueObject } from "../../common/object-names.ts";
 import { failingSince, nextAttempt, postponed } from "../../schedules/retry.ts";
-import type { Json } from "../../values/format.ts";
 import { mapReferences } from "../../values/references.ts";
 import { type ExchangeFields, fieldsOf } from "../exchange.ts";
 import { callbackKey, cancelledKey, GROUP_PREFIX, groupKey, sortable, waitingPrefix } from "../keys.ts";

@@ -3,6 +3,9 @@ import { RaftError, type RaftErrorCode } from "../../../../base/errors/errors.ts
 import { headlineOf } from "../../../../base/errors/thrown.ts";
 import { isObject } from "../../../../base/is-object.ts";
 import type { QueryOptions } from "../../../../cluster/client/call-options.ts";
+import type { Classes } from "../../../../encoding/values/classes.ts";
+import { deserialize, serialize } from "../../../../encoding/values/copy.ts";
+import { Misuse } from "../../../../encoding/values/refusal.ts";
 import type { Catalog } from "../../../../services/object/classes/catalog.ts";
 import { describe } from "../../../../services/object/classes/catalog.ts";
 import type { ObjectClass } from "../../../../services/object/classes/class-definition.ts";
@@ -13,9 +16,6 @@ import { Executor, type ExecutorOptions, OPEN_MS } from "../../../../services/ob
 import { type Channel, StoreClient } from "../../../../services/object/executor/store-client.ts";
 import { callBuiltin, stubMaker, type Target } from "../../../../services/object/executor/stubs.ts";
 import { RELEASE } from "../../../../services/object/store/protocol.ts";
-import type { Classes } from "../../../../services/object/values/classes.ts";
-import { deserialize, serialize } from "../../../../services/object/values/copy.ts";
-import { Misuse } from "../../../../services/object/values/refusal.ts";
 import type { Completion } from "../../history.ts";
 import { countCall } from "../call-counts.ts";
 import { Violation } from "../checks/violation.ts";

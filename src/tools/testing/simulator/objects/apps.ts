@@ -1,6 +1,6 @@
+import { Misuse } from "../../../../encoding/values/refusal.ts";
 import type { Catalog } from "../../../../services/object/classes/catalog.ts";
 import type { ObjectReadOptions } from "../../../../services/object/executor/call-queue.ts";
-import { Misuse } from "../../../../services/object/values/refusal.ts";
 import { expectThat, Violation } from "../checks/violation.ts";
 import { Draw } from "../draw.ts";
 import type { AnyCall } from "../object-workload.ts";

@@ -1,7 +1,7 @@
+import { Misuse } from "../../../../encoding/values/refusal.ts";
 import { classIn, idIn, SINGLETON } from "../../../../services/object/common/object-names.ts";
 import ObjectStore from "../../../../services/object/store/object-store.ts";
 import { type Command, type Query, RELEASE } from "../../../../services/object/store/protocol.ts";
-import { Misuse } from "../../../../services/object/values/refusal.ts";
 import { noCalls } from "../call-counts.ts";
 import { checkHistory } from "../checks/linearizability.ts";
 import { unhandledError, Violation } from "../checks/violation.ts";

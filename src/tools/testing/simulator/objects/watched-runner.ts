@@ -1,4 +1,5 @@
 import { isObject } from "../../../../base/is-object.ts";
+import { Misuse } from "../../../../encoding/values/refusal.ts";
 import { beginCall, endCommand } from "../../../../machine/command-clock.ts";
 import type { Catalog } from "../../../../services/object/classes/catalog.ts";
 import { SINGLETON } from "../../../../services/object/common/object-names.ts";
@@ -15,7 +16,6 @@ import type {
   Work,
 } from "../../../../services/object/runner/runner.ts";
 import { ROWS, type Version } from "../../../../services/object/store/protocol.ts";
-import { Misuse } from "../../../../services/object/values/refusal.ts";
 import { Violation } from "../checks/violation.ts";
 import type { Execution, TracedCall } from "./call-checks.ts";
 import { InspectedRunner } from "./inspected-runner.ts";

@@ -1,5 +1,5 @@
 import { type AnyNode, parseExpressionAt } from "acorn";
-import { unlessThrown } from "../../../base/errors/thrown.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 
 // Reads the source of the user's classes.
 

@@ -1,4 +1,4 @@
-import { intendedName } from "../../../base/options/misspelling.ts";
+import { intendedName } from "../../base/options/misspelling.ts";
 
 /** In shorter names, one other letter usually makes another word. */
 const MIN_LENGTH = 5;

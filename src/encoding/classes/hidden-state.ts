@@ -1,4 +1,4 @@
-import { isObject } from "../../../base/is-object.ts";
+import { isObject } from "../../base/is-object.ts";
 import { privateFieldOf } from "./private-fields.ts";
 
 export type Constructor = new (argument: unknown) => object;

@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { isObject } from "../../../base/is-object.ts";
+import { isObject } from "../../base/is-object.ts";
 import type { Classes, Codec } from "./classes.ts";
 import { isTagged, type Json, type Tagged } from "./format.ts";
 import { Misuse } from "./refusal.ts";

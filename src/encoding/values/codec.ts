@@ -1,6 +1,6 @@
 import { inspect, types } from "node:util";
-import { messageOf } from "../../../base/errors/thrown.ts";
-import { isObject } from "../../../base/is-object.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { isObject } from "../../base/is-object.ts";
 import type { Classes, Codec } from "./classes.ts";
 import { deserialize, serialize } from "./copy.ts";
 import { Misuse, Refusal } from "./refusal.ts";

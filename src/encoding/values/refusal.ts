@@ -1,6 +1,6 @@
 import { types } from "node:util";
-import { isObject } from "../../../base/is-object.ts";
-import { pathStep } from "../../../base/plain-data.ts";
+import { isObject } from "../../base/is-object.ts";
+import { pathStep } from "../../base/plain-data.ts";
 
 /** A method broke the rules for methods of a replicated object. Unlike other errors, this is a bug in the class. */
 export class Misuse extends TypeError {

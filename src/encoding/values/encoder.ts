@@ -1,6 +1,6 @@
 import { isDeepStrictEqual, types } from "node:util";
-import { isPlainDate } from "../../../base/is-plain-date.ts";
-import { pathStep } from "../../../base/plain-data.ts";
+import { isPlainDate } from "../../base/is-plain-date.ts";
+import { pathStep } from "../../base/plain-data.ts";
 import { type Classes, type Codec, classNameOf } from "./classes.ts";
 import { ENCODED, type Json, type Lock, type Tagged } from "./format.ts";
 import { checkContents } from "./hidden-contents.ts";
