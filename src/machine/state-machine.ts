@@ -102,6 +102,9 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
    * The bytes are those of `snapshot`, but may be split into different chunks, though never within a UTF-8 character.
    * The machine may keep the chunks.
    *
+   * It is not called for a snapshot from when the machine was a {@link SimpleStateMachine}. That is assigned to its field
+   * `state`, and the start is refused if there is no such field.
+   *
    * It must have finished when it returns: a pending promise is an error.
    * @param chunks can be read once. A second pass throws.
    */
@@ -114,6 +117,44 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
    * A subclass that overrides `restore` must override this method too. Otherwise the peer calls only `restore`.
    */
   beginRestore?(): Restoration;
+}
+
+/**
+ * A state machine in memory that has no `snapshot`: flotilla stores its field `state`. The rules for `apply`, `query`
+ * and the class are those of a {@link StateMachine}.
+ *
+ * Nothing else can hold state. After the constructor, flotilla copies `state` and freezes all other fields at every
+ * depth, so a change of one throws. A start is refused with `ERR_MACHINE_MODULE` if the class has a `#private` field,
+ * or a field that cannot be frozen, such as a `Map`. Move that into `state`, or a constant out of the class.
+ *
+ * A peer does nothing else while it encodes `state`, which takes about 25 ms per MB. Beyond 2 MB that risks an election:
+ * use a {@link DurableStateMachine}, or a {@link StateMachine} whose `snapshot` is a generator.
+ */
+export interface SimpleStateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown>
+  extends Pick<StateMachine<Command, Result, Query, Answer>, "version" | "appliesSince" | "apply"> {
+  /**
+   * The whole state, which may be changed in place or assigned. It may hold what a replicated object may: primitives
+   * other than symbols, plain objects, arrays, `Map`, `Set`, `Date`, typed arrays, and instances of the classes in
+   * `static classes`, also shared and in cycles. Any other value refuses the start if it is in the initial state. Later
+   * it fails each snapshot with its path, and the log is kept.
+   *
+   * A key that a deploy adds to a plain object of the initial state, at any depth, gets its initial value once, unless
+   * the stored object has that key. A key that a command has deleted stays deleted.
+   */
+  state: unknown;
+  /** Answers a query from the state without changing it. It must be synchronous. Without it, every query fails. */
+  query?(query: Query): Answer;
+  /**
+   * Changes `state` after it was loaded from a snapshot of the lower version `from`, and has got its new keys. It must be
+   * synchronous and deterministic. Its clock shows the year 2000, and its random numbers are predictable. If it throws,
+   * the start fails. Commands that are replayed see the migrated state, and all peers then continue from one peer's state.
+   */
+  migrate?(from: number): void;
+  /**
+   * Sets `state` from a snapshot that the machine's own `snapshot` wrote, before that method was deleted. A start that
+   * finds such a snapshot is refused without it. See {@link StateMachine.restore}.
+   */
+  restore?(chunks: Iterable<Uint8Array>): void;
 }
 
 /**
@@ -219,11 +260,14 @@ export interface DurableStateMachine<Command = unknown, Result = unknown, Query 
   opened?(state: StateReader, index: number): void;
 }
 
-/** A state machine of either kind. */
+/** A state machine as a replica runs it. One with only `state` has been given the methods that it lacks. */
 export type AnyStateMachine = StateMachine | DurableStateMachine;
 
+/** A state machine as its class declares it. */
+export type DeclaredMachine = AnyStateMachine | SimpleStateMachine;
+
 /** The class that the module of a state machine exports by default. */
-export type StateMachineClass = new (options?: unknown) => AnyStateMachine;
+export type StateMachineClass = new (options?: unknown) => DeclaredMachine;
 
 // TypeScript infers these four from a method's last overload, or from its only signature.
 export type LastCommand<M> = M extends { apply(command: infer Command, ...others: never[]): unknown } ? Command : never;

@@ -168,12 +168,25 @@ test.each([
   const ofArchive = threads.flatMap(({ modules }) => modules.filter((module) => module.startsWith("cluster/archive/")));
   const forEveryStart = ["archived-log", "has-writers", "location", "takeover-note"];
   expect(ofArchive.sort()).toEqual(forEveryStart.map((module) => `cluster/archive/${module}`));
-  const others = [...NOT_IN_THREADS, "services/object/"];
+  const others = [...NOT_IN_THREADS, "services/object/", "encoding/"];
   for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "cluster/options/schema"]);
   for (const supervisor of supervisors) {
     expectLean(supervisor, 8, [...others, "actors/peer/", "raft/raft", "machine/codec"]);
     expect(supervisor.packages).toEqual([]);
   }
+});
+
+test("a machine with `state` loads the encoding of objects, and nothing else of them", async () => {
+  await project.write("simple.js", "export default class { state = 0; apply() { return ++this.state; } }");
+  const { stdout, threads } = await run(`
+    import { Supervisor } from "flotilla";
+    const supervisor = await Supervisor.start({ peers: 1, machine: new URL("simple.js", import.meta.url) });
+    console.log((await supervisor.propose(null, { timeoutMs: 60_000 })).result);
+    await supervisor.stop();`);
+  expect(stdout).toBe("1\n");
+  const peers = threadsOf(threads, "encoding/values/encoder").filter(({ modules }) => modules.includes(PEER));
+  expect(peers).toHaveLength(1);
+  for (const peer of peers) expectLean(peer, 15, [...NOT_IN_THREADS, "services/object/"], ["acorn"]);
 });
 
 test("a state machine that imports flotilla shares its peer's modules", async () => {

@@ -1,4 +1,5 @@
 import { findOtherCode } from "./code-check.ts";
+import { convertsEarly, mayConvert } from "./conversion.ts";
 import type { Release } from "./release.ts";
 import type { StoredVersions } from "./version-check.ts";
 
@@ -60,7 +61,7 @@ export function oneStateFor(
   source: StoredVersions,
   stores: readonly StoredVersions[],
 ): OneState {
-  const accepts = !release.checksCode || precedesAcceptance(source, stores);
+  const accepts = !release.checksCode || precedesAcceptance(source, stores) || convertsEarly(release, source, stores);
   const [own, common] = [indexOf(store), indexOf(source)];
   const isStale = own !== common && mayReplayOtherwise(release, own < common ? store : source, stores);
   // A learner or a peer that opens late may be ahead of the source, and a state never goes back.
@@ -70,7 +71,7 @@ export function oneStateFor(
 /** Whether a replay from a store's state could give another state than a peer has stored for a later entry. */
 function mayReplayOtherwise(release: Release, from: StoredVersions, logs: readonly StoredVersions[]): boolean {
   const { machine, checksCode } = release;
-  if (precedesAcceptance(from, logs)) return true;
+  if (precedesAcceptance(from, logs) || mayConvert(release, from, logs)) return true;
   if (logs.some((log) => findOtherCode(machine, [{ ...log, state: from.state }]).length > 0)) return true;
   // The start may accept a change that the hash misses. A durable state is too large to be sent on that suspicion alone.
   if (checksCode || (machine.isDurable && from.state?.commandCode === machine.code)) return false;

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { isObject } from "../../base/is-object.ts";
 import type { Classes, Codec } from "./classes.ts";
-import { isTagged, type Json, type Tagged } from "./format.ts";
+import { isTagged, type Json, type Lock, type Tagged } from "./format.ts";
 import { Misuse } from "./refusal.ts";
 
 type Fields = Record<string, unknown>;
@@ -115,9 +115,13 @@ export class Decoder {
       for (const [key, inner] of Object.entries(of as Fields)) defineField(target, key, this.decode(inner));
       if (kind === "instance") this.#classes.onDecoded?.(target);
     }
-    if (lock === undefined) return;
+    if (lock !== undefined) this.lock(target, lock);
+  }
+
+  /** Restricts an object that has been filled. */
+  protected lock(target: object, lock: Lock): void {
     // V8 reports a typed array that is not extensible as sealed, but refuses to seal one that has elements.
-    if (kind === "bytes") Object.preventExtensions(target);
+    if (types.isTypedArray(target)) Object.preventExtensions(target);
     else (Object[lock] as (value: object) => void)(target);
   }
 

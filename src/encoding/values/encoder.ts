@@ -40,6 +40,11 @@ export abstract class Encoder {
   /** The id under which an object is encoded elsewhere; undefined to encode it in place, unless `isForced`. */
   protected abstract link(value: object, isForced: boolean): number | undefined;
 
+  /** The lock under which an exact encoder stores an object. */
+  protected lockOf(value: object): Lock | undefined {
+    return lockOf(value);
+  }
+
   /** Called for each typed array that is encoded. */
   protected onBytes(_view: NodeJS.TypedArray): void {}
 
@@ -71,7 +76,7 @@ export abstract class Encoder {
       const encoded = codec.encode(value, this.#classes, this.#isExact);
       return { $: "instance", class: codec.name + ENCODED, of: { encoded: this.encode(encoded) } };
     }
-    const lock = this.#isExact ? lockOf(value) : undefined;
+    const lock = this.#isExact ? this.lockOf(value) : undefined;
     const json = this.#contents(value, depth, linksChildren);
     if (lock === undefined) return json;
     if (Array.isArray(json)) return { $: "Array", of: json, lock };
@@ -224,7 +229,8 @@ function isDirectInstance(value: object, kind: string): boolean {
   return classNameOf(Object.getPrototypeOf(value)) === kind || value.constructor?.name === kind;
 }
 
-function lockOf(value: object): Lock | undefined {
+/** The function that has restricted an object, if any. */
+export function lockOf(value: object): Lock | undefined {
   if (Object.isExtensible(value)) return undefined;
   return Object.isFrozen(value) ? "freeze" : Object.isSealed(value) ? "seal" : "preventExtensions";
 }

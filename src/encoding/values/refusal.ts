@@ -25,12 +25,12 @@ export class Refusal {
     this.#cause = cause;
   }
 
-  /** The error for the caller, with the path of the value within `root`, which is called `name`. */
-  locate(root: unknown, name: string): Misuse {
+  /** The error for the caller, with the path of the value within `root`, which is called `name` and is stored as `whole`. */
+  locate(root: unknown, name: string, whole = "a replicated object"): Misuse {
     const path = `${name}${pathTo(this.#value, root)}`.replace(/^\./, "");
     const advice = this.#advice && `: ${this.#advice}`;
     const options = this.#cause === undefined ? undefined : { cause: this.#cause };
-    return new Misuse(`${path}: ${this.#what} cannot be a part of a replicated object${advice}`, options);
+    return new Misuse(`${path}: ${this.#what} cannot be a part of ${whole}${advice}`, options);
   }
 }
 

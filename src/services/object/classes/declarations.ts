@@ -1,8 +1,8 @@
 import { RaftError } from "../../../base/errors/errors.ts";
+import { keptOutside } from "../../../encoding/classes/static-classes.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { ObjectClass } from "./class-definition.ts";
 import { readHistorySetting, staticHistoryOf } from "./history-setting.ts";
-import { keptOutside } from "./listed-classes.ts";
 import { mistakesOfIndexes } from "./mistakes.ts";
 import { declaresIndexes, doubtfulStatics, ignoredStatics } from "./statics.ts";
 

@@ -7,6 +7,7 @@ import {
   type GradualMachine,
   restoresGradually,
 } from "../../../machine/offers.ts";
+import { restoreMachine } from "../../../machine/state-field/restore.ts";
 import type { AnyStateMachine, Restoration, StateMachine } from "../../../machine/state-machine.ts";
 import { withDeclarationsOf } from "./wrapped-declarations.ts";
 
@@ -58,8 +59,8 @@ class PrefixedMachine implements StateMachine {
     return isFrozenView(view) ? asFrozen(chunks) : chunks;
   }
 
-  restore(chunks: Iterable<Uint8Array>): void {
-    this.#inner.restore(withoutPrefix(chunks));
+  restore(chunks: Iterable<Uint8Array>, version?: number): void {
+    restoreMachine(this.#inner, withoutPrefix(chunks), version);
   }
 
   #beginRestore(inner: GradualMachine): Restoration {

@@ -1,4 +1,6 @@
 import { isDurable } from "../../../machine/load.ts";
+import { storesState } from "../../../machine/state-field/stores-state.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import { declarationOf } from "../../../machine/versions.ts";
 import type { SimulatedDeploy } from "./deploy/check.ts";
 import type { SimulatedObject } from "./objects/load.ts";
@@ -15,9 +17,10 @@ export function warningsOfRun(simulated: Undeployed | SimulatedDeploy, found: re
 }
 
 function untestedInDeploy({ old, next }: SimulatedDeploy): string[] {
-  const { version, canMigrate } = declarationOf(next.createMachine());
+  const machine = next.createMachine();
+  const { version } = declarationOf(machine);
   const warnings = next.workload.model === undefined ? [] : [UNCHECKED_MODEL];
-  if (canMigrate && version === declarationOf(old.createMachine()).version) {
+  if (hasMigration(machine) && version === declarationOf(old.createMachine()).version) {
     warnings.push(`migrate() of the new machine was never called, since the old machine has version ${version} too`);
   }
   return warnings;
@@ -30,9 +33,12 @@ function untestedMigrations(simulated: Undeployed): string[] {
       .filter(({ Class, version }) => version > 0 && "migrate" in Class.prototype)
       .map(({ Class }) => neverCalled(Class.name, "docs/objects/testing.md"));
   }
-  const machine = simulated.createMachine();
-  if (!isDurable(machine) || typeof machine.migrate !== "function") return [];
+  if (!hasMigration(simulated.createMachine())) return [];
   return [neverCalled("the state machine", '"Simulating a deploy" in docs/runtime/simulating.md')];
+}
+
+function hasMigration(machine: AnyStateMachine): boolean {
+  return (isDurable(machine) || storesState(machine)) && typeof Reflect.get(machine, "migrate") === "function";
 }
 
 function neverCalled(owner: string, guide: string): string {

@@ -1,8 +1,8 @@
 import { messageOf, unlessThrown } from "../../../../base/errors/thrown.ts";
 import { agreeing } from "../../../../base/quantities.ts";
 import { construct } from "../../../../machine/command-clock.ts";
-import { beginRestoration, restoreSnapshot } from "../../../../machine/contract/snapshots.ts";
 import { restoresGradually } from "../../../../machine/offers.ts";
+import { beginMachineRestoration, restoreMachine } from "../../../../machine/state-field/restore.ts";
 import type { Restoration, StateMachine } from "../../../../machine/state-machine.ts";
 import { Draw } from "../draw.ts";
 import { checksumOf, compareImages, snapshotOf } from "./state-image.ts";
@@ -120,16 +120,14 @@ function compare({ usual, other, headline, advice }: Comparison, createMachine: 
 }
 
 function restore(machine: StateMachine, method: Method, chunks: Chunks): StateMachine {
-  construct(() =>
-    method === "restore" ? restoreSnapshot(machine, copiesOf(chunks)) : begin(machine, chunks).finish(),
-  );
+  construct(() => (method === "restore" ? restoreMachine(machine, copiesOf(chunks)) : begin(machine, chunks).finish()));
   return machine;
 }
 
 /** Begins a restoration, and adds all chunks. The machine must have `beginRestore`. */
 function begin(machine: StateMachine, chunks: Chunks): Restoration {
   return construct(() => {
-    const restoration = beginRestoration(machine as Required<StateMachine>);
+    const restoration = beginMachineRestoration(machine as Required<StateMachine>);
     for (const chunk of copiesOf(chunks)) restoration.add(chunk);
     return restoration;
   });

@@ -5,6 +5,8 @@ import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { append } from "../../../../base/group.ts";
 import { isObject } from "../../../../base/is-object.ts";
 import { decode } from "../../../../machine/codec.ts";
+import { loadStoredState } from "../../../../machine/state-field/instances.ts";
+import { isStoredState } from "../../../../machine/state-field/signature.ts";
 
 // The formats that snapshots are commonly written in. Each reader throws if the bytes are in another.
 
@@ -16,6 +18,7 @@ const DECOMPRESSORS: readonly ((bytes: Uint8Array) => Buffer)[] = [
 ];
 
 const DECODERS: readonly ((bytes: Buffer) => unknown)[] = [
+  readStateField,
   (bytes) => JSON.parse(bytes.toString()),
   (bytes) => Array.from(bytes.toString().match(/.+/g) ?? [], (line) => JSON.parse(line)),
   readV8,
@@ -27,7 +30,7 @@ export function decompress(bytes: Uint8Array): Buffer {
   return firstSuccess(DECOMPRESSORS, bytes)?.value ?? Buffer.from(bytes);
 }
 
-/** The content of a snapshot in JSON, JSON lines, MessagePack or the format of `node:v8`; undefined for any other. */
+/** The content of a snapshot of `state`, or in JSON, JSON lines, MessagePack or the format of `node:v8`; undefined for any other. */
 export function decodeSnapshot(bytes: Buffer): { readonly value: unknown } | undefined {
   const decoded = firstSuccess(DECODERS, bytes);
   return decoded && { value: toPlain(decoded.value, []) };
@@ -78,6 +81,11 @@ function readWhole(read: (bytes: Uint8Array, options: object) => unknown, bytes:
   const { buffer, engine } = read(bytes, { info: true }) as { buffer: Buffer; engine: zlib.Zlib };
   if (buffer.length === 0 || engine.bytesWritten < bytes.length) throw new RangeError("bytes are left over");
   return buffer;
+}
+
+function readStateField(bytes: Buffer): unknown {
+  if (!isStoredState(bytes)) throw new TypeError("the machine has written this snapshot itself");
+  return { state: loadStoredState().contentOf(bytes) };
 }
 
 function readV8(bytes: Buffer): unknown {

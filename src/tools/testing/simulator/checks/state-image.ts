@@ -4,7 +4,8 @@ import { equalBytes } from "../../../../base/bytes/bytes.ts";
 import { crc32 } from "../../../../base/bytes/crc32.ts";
 import { packTransient } from "../../../../machine/codec.ts";
 import { construct } from "../../../../machine/command-clock.ts";
-import { restoreSnapshot, takeSnapshot } from "../../../../machine/contract/snapshots.ts";
+import { takeSnapshot } from "../../../../machine/contract/snapshots.ts";
+import { restoreMachine } from "../../../../machine/state-field/restore.ts";
 import type { StateMachine } from "../../../../machine/state-machine.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";
 import { Pulse } from "../pulse.ts";
@@ -84,7 +85,7 @@ function isPermutation(one: Uint8Array, other: Uint8Array): boolean {
 /** The snapshot of a machine that was restored from `snapshot`; that one itself if the machine refuses it. */
 function restoredSnapshot(snapshot: Uint8Array, machine: StateMachine): Uint8Array {
   try {
-    construct(() => restoreSnapshot(machine, [new Uint8Array(snapshot)]));
+    construct(() => restoreMachine(machine, [new Uint8Array(snapshot)]));
     return snapshotOf(machine);
   } catch {
     return snapshot;

@@ -100,7 +100,8 @@ export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers 
     checkFirstInvariant(next, afterStop);
     if (checksRestores && !to.isDurable) checkOldSnapshot(next, afterStop, earlier.at(-2) ?? last);
   }
-  const afterKill = replays ? { ...afterStop, state: NO_STATE } : undefined;
+  // The peers of a machine with `state` take one way together, so no two ways need to agree.
+  const afterKill = replays ? { ...afterStop, state: to.storesState ? last : NO_STATE } : undefined;
   return { afterStop, afterKill, warnings: comparison.warnings };
 }
 
@@ -162,7 +163,8 @@ class Comparison {
       evidence ??= describeOtherResult(logged, outcome);
     };
     const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed });
-    if (mismatch === undefined) return;
+    // With `state`, all peers continue from one peer's state; see cluster/deploy/conversion.ts.
+    if (mismatch === undefined || this.#declaration.storesState) return;
     const replayed = state === NO_STATE ? "the old commands" : `the old commands after entry ${state.index}`;
     const headline = `replaying ${replayed} gives another state than ${this.#taking} the old machine's state`;
     const names = ["after the replay, it", `after ${this.#taking}, it`] as const;

@@ -5,10 +5,10 @@ import { Method } from "../../../../cluster/threads/machine-calls.ts";
 import { type Applied, applyCommand, applyEncoded } from "../../../../machine/apply.ts";
 import { decode } from "../../../../machine/codec.ts";
 import { type Entry, runAt } from "../../../../machine/command-clock.ts";
-import { restoreSnapshot } from "../../../../machine/contract/snapshots.ts";
 import { isDurable } from "../../../../machine/load.ts";
 import { acceptsEncoded } from "../../../../machine/offers.ts";
 import { Sessions } from "../../../../machine/sessions.ts";
+import { restoreMachine } from "../../../../machine/state-field/restore.ts";
 import type { StateMachine } from "../../../../machine/state-machine.ts";
 import type { Origin } from "../checks/origin.ts";
 import type { LoggedCommand } from "../checks/replay.ts";
@@ -54,7 +54,7 @@ function load(machine: StateMachine | DurableState, { state, oldVersion: version
   const chunks = state.chunks.map((chunk) => new Uint8Array(chunk));
   const restoring = `restore the old machine's snapshot of entry ${index}`;
   if (!(machine instanceof DurableState)) {
-    if (index > 0) attempt(restoring, index, Method.restore, () => restoreSnapshot(machine, chunks));
+    if (index > 0) attempt(restoring, index, Method.restore, () => restoreMachine(machine, chunks, version));
     return;
   }
   if (index > 0) {

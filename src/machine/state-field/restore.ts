@@ -1,0 +1,98 @@
+import { RaftError } from "../../base/errors/errors.ts";
+import { migrationEntry, runAt } from "../command-clock.ts";
+import { refuseUnfinished } from "../contract/promises.ts";
+import { beginRestoration, restoreSnapshot } from "../contract/snapshots.ts";
+import { type GradualMachine, restoresGradually } from "../offers.ts";
+import type { Restoration, SimpleStateMachine } from "../state-machine.ts";
+import { versionNumber } from "../version-number.ts";
+import { loadStoredState, type Maker, makerOf } from "./instances.ts";
+import { isStoredState, SIGNATURE } from "./signature.ts";
+import { storesState } from "./stores-state.ts";
+
+// A machine in memory may gain or lose its own `snapshot` in a deploy. So the writer of a snapshot decides who reads it.
+
+/** A machine that wraps an instance gets the version of the snapshot too, and passes it on. */
+interface Restorable {
+  restore(chunks: Iterable<Uint8Array>, version?: number): void;
+}
+
+const KEEP_RESTORE =
+  "the state machine's own snapshot() has written its stored state, and it has no restore() to read that. Keep restore(), " +
+  "which must set this.state, until every peer has taken a new snapshot, as after snapshot() of the cluster";
+const KEEP_STATE =
+  "the stored state is that of the field `state`, and the state machine has no such field. Keep that field until every " +
+  "peer has taken a new snapshot, as after snapshot() of the cluster";
+
+/**
+ * Loads a snapshot into a machine in memory, and migrates a field `state` that flotilla stores.
+ * @param version of the machine that has written it. Default: a snapshot of the machine's own making is not migrated.
+ * @throws RaftError `ERR_MACHINE_MODULE` if the machine lacks the member that the snapshot needs; what `restoreSnapshot`,
+ * a codec or `migrate` throws.
+ */
+export function restoreMachine(machine: Restorable, chunks: Iterable<Uint8Array>, version?: number): void {
+  const maker = makerOf(machine);
+  if (maker === undefined) {
+    restoreSnapshot({ restore: (parts) => machine.restore(parts, version) }, chunks);
+    return;
+  }
+  const { start, all } = peek(chunks);
+  if (isStoredState(start)) {
+    restoreField(machine, maker, Buffer.concat([...all]));
+    return;
+  }
+  restoreSnapshot(typeof machine.restore === "function" ? machine : { restore: refuseOwnSnapshot }, all);
+  if (version !== undefined && storesState(machine)) migrate(machine, versionNumber(version));
+}
+
+/** Like `beginRestoration`. Its `add` throws for a snapshot of the field `state`, which {@link restoreMachine} reads. */
+export function beginMachineRestoration(machine: GradualMachine): Restoration {
+  const restoration = beginRestoration(machine);
+  let start: Uint8Array = new Uint8Array();
+  return {
+    add(chunk) {
+      if (start.byteLength < SIGNATURE.byteLength) start = extend(start, chunk);
+      if (isStoredState(start)) throw new Error("a snapshot of the field `state` cannot be restored in steps");
+      restoration.add(chunk);
+    },
+    finish: () => restoration.finish(),
+  };
+}
+
+function restoreField(machine: object, { Class, create }: Maker, bytes: Buffer): void {
+  if (!Object.hasOwn(machine, "state")) throw new RaftError("ERR_MACHINE_MODULE", KEEP_STATE);
+  // Only a machine with `beginRestore` is restored after it has been used.
+  const { state: initial } = (restoresGradually(machine) ? create() : machine) as SimpleStateMachine;
+  const { state, version } = loadStoredState().read(bytes, Class, initial);
+  (machine as SimpleStateMachine).state = state;
+  if (storesState(machine)) migrate(machine, version);
+}
+
+/** Peers load a snapshot at different times and marks, so the clock and the random numbers depend only on the version. */
+function migrate(machine: object, from: number): void {
+  const simple = machine as SimpleStateMachine;
+  const to = versionNumber(simple.version);
+  if (from < to) runAt(migrationEntry(to), () => refuseUnfinished(simple.migrate?.(from), "migrate"));
+}
+
+function refuseOwnSnapshot(): never {
+  throw new RaftError("ERR_MACHINE_MODULE", KEEP_RESTORE);
+}
+
+/** Reads as many bytes as the signature has. @returns those, and all chunks, which can be read once. */
+function peek(chunks: Iterable<Uint8Array>): { start: Uint8Array; all: Iterable<Uint8Array> } {
+  const source = chunks[Symbol.iterator]();
+  const read: Uint8Array[] = [];
+  let start: Uint8Array = new Uint8Array();
+  while (start.byteLength < SIGNATURE.byteLength) {
+    const next = source.next();
+    if (next.done) return { start, all: read };
+    read.push(next.value);
+    start = extend(start, next.value);
+  }
+  return { start, all: Iterator.concat(read, Iterator.from(source)) };
+}
+
+/** Appends a chunk to the first bytes of a snapshot, as far as the signature may reach. */
+function extend(start: Uint8Array, chunk: Uint8Array): Uint8Array {
+  return Buffer.concat([start, chunk.subarray(0, SIGNATURE.byteLength)]);
+}
