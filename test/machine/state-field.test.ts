@@ -217,7 +217,8 @@ describe("a cluster", () => {
   class Wallet {
     state = { total: 0 };
     apply(amount: number) {
-      return (this.state.total += amount);
+      this.state.total += amount;
+      return this.state.total;
     }
   }
   class CountingWallet {
@@ -226,7 +227,8 @@ describe("a cluster", () => {
     state = { total: 0, count: 0, migratedAt: -1 };
     apply(amount: number) {
       this.state.count++;
-      return (this.state.total += amount);
+      this.state.total += amount;
+      return this.state.total;
     }
     query() {
       return this.state;
