@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import { migrationEntry, runAt } from "../command-clock.ts";
+import { constructMachine, migrationEntry, runAt } from "../command-clock.ts";
 import { refuseUnfinished } from "../contract/promises.ts";
 import { beginRestoration, restoreSnapshot } from "../contract/snapshots.ts";
 import { type GradualMachine, restoresGradually } from "../offers.ts";
@@ -71,7 +71,8 @@ function restoreField(machine: object, { Class, create }: Maker, bytes: Buffer):
 function migrate(machine: object, from: number): void {
   const simple = machine as SimpleStateMachine;
   const to = versionNumber(simple.version);
-  if (from < to) runAt(migrationEntry(to), () => refuseUnfinished(simple.migrate?.(from), "migrate"));
+  const run = () => refuseUnfinished(simple.migrate?.(from), "migrate");
+  if (from < to) runAt(migrationEntry(to), () => constructMachine(run));
 }
 
 function refuseOwnSnapshot(): never {
