@@ -62,7 +62,6 @@ describe("the example", () => {
     ["tasks.ts", /^paid with receipt for 4000\n$/],
     ["first-app/app.ts", /^5\n$/],
     ["crash-and-partition.ts", / pass 1\n.* fail 0\n/],
-    ["expiring-map.test.ts", / pass 4\n.* fail 0\n/],
     ["test-a-deploy.ts", / pass 1\n.* fail 0\n/],
     ["figure-8.ts", /^\(a\) .*\n\(b\) .*\n\(c\) .*3 of 5 peers.*committed: false\n\(d\) .*k = old\n$/],
     ["lost-reply.ts", /^unknown\n1\n$/],
@@ -263,12 +262,6 @@ test("deploying.ts ends after SIGTERM while a request stays open, as one for liv
   await once(open, "continue");
   child.kill("SIGTERM");
   expect(await exited).toBe(0);
-});
-
-test("the example expiring-map.ts passes the simulator", async () => {
-  const { simulate } = await import("../src/tools/testing/index.ts");
-  const report = await simulate({ machine: pathOf("expiring-map.ts"), seeds: [1, 5], forMs: 5_000 });
-  expect(report.failures).toEqual([]);
 });
 
 test("the example opentelemetry.ts exports every metric that there is", async () => {

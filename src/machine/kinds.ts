@@ -77,6 +77,24 @@ export function loadedKinds(module: string | undefined): StateMachineKind[] {
   return isFlotillas && builtIn.length > 0 ? builtIn : ["own", ...builtIn];
 }
 
+/** Whether a state machine of these kinds serves the commands of the key-value map. */
+export function hasMap(kinds: readonly StateMachineKind[]): boolean {
+  return kinds.includes("map") || kinds.includes("durable-map");
+}
+
+/** The kinds of the built-in machines that `create` constructs, in a thread that may have loaded several machines. */
+export function kindsCreatedBy(create: () => unknown): StateMachineKind[] {
+  const created = createdInThread();
+  const earlier = [...created];
+  created.clear();
+  try {
+    create();
+    return [...created];
+  } finally {
+    for (const kind of earlier) created.add(kind);
+  }
+}
+
 const BUILT_IN_MODULES = {
   "cluster/kv/map/durable-key-value": "durable-map",
   "services/object/store/object-store": "objects",

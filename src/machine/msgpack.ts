@@ -1,3 +1,5 @@
+import { equalBytes } from "../base/bytes/bytes.ts";
+
 /*
  * Reads and writes parts of MessagePack in place, without decoding whole values. It supports only the encodings that
  * flotilla's encoder writes.
@@ -84,6 +86,53 @@ export function endOfValue(bytes: Uint8Array, at: number): number {
     if (!(end > at)) return 0;
   }
   return end;
+}
+
+/** {@link endOfDecodable} gives up on values that are nested deeper. */
+const MAX_DEPTH = 32;
+const PROTO = Buffer.from("__proto__");
+/** The extension type of dates. */
+const DATE = 0xff;
+
+/**
+ * The end of the value that starts at `at`, if the decoder is sure to accept it and it ends by `end`. Otherwise 0. Unlike
+ * {@link endOfValue}, it takes bytes that were never decoded.
+ */
+export function endOfDecodable(bytes: Uint8Array, at: number, end: number, depth = 0): number {
+  if (at >= end) return 0;
+  const type = bytes[at] as number;
+  const isShort = type >= 0x80 && type < 0xa0;
+  if (!isShort && (type < 0xdc || type > 0xdf)) {
+    const after = endOfPlain(bytes, at) || endOfExtension(bytes, at);
+    return after <= end ? after : 0;
+  }
+  if (depth === MAX_DEPTH) return 0;
+  const isRecord = isShort ? type < 0x90 : type >= 0xde;
+  const head = isShort ? 0 : type & 1 ? 4 : 2;
+  let next = at + 1 + head;
+  if (next > end) return 0;
+  for (let left = isShort ? type & 0x0f : bigEndian(bytes, at + 1, head); left > 0 && next > 0; left--) {
+    if (isRecord) next = endOfKey(bytes, next);
+    if (next > 0) next = endOfDecodable(bytes, next, end, depth + 1);
+  }
+  return next;
+}
+
+/** The end of a record's key; 0 unless that is a string other than `__proto__`. */
+function endOfKey(bytes: Uint8Array, at: number): number {
+  const head = textHead(bytes, at);
+  if (head === 0) return 0;
+  const [start, length] = [at + head, textLength(bytes, at, head)];
+  const isProto = length === PROTO.length && equalBytes(PROTO, bytes.subarray(start, start + length));
+  return isProto ? 0 : start + length;
+}
+
+/** The end of undefined, or of a date between 1970 and 2514; 0 for any other value. */
+function endOfExtension(bytes: Uint8Array, at: number): number {
+  const [type, extension] = [bytes[at], bytes[at + 1]];
+  if (type === 0xd4 && extension === 0) return at + 3;
+  if (type === 0xd6 && extension === DATE) return at + 6;
+  return type === 0xd7 && extension === DATE ? at + 10 : 0;
 }
 
 /*

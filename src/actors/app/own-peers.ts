@@ -12,9 +12,12 @@ import type { Proposed, ProposeOptions, QueryOptions } from "../../cluster/clien
 import { AppEnd } from "../../cluster/client/channel-ends.ts";
 import { type Backend, Client, findPeer } from "../../cluster/client/client.ts";
 import type { PurgeStep } from "../../cluster/client/purge.ts";
+import type { LocalMap } from "../../cluster/client/session-options.ts";
 import { PeerFailures, replayStall, type StallCause } from "../../cluster/client/stall-cause.ts";
+import type { MachineFacts } from "../../cluster/deploy/version-admission.ts";
 import { type OpenedCluster, recordedMembers } from "../../cluster/directory/open-cluster.ts";
 import { storedPeersOf } from "../../cluster/directory/stored-cluster.ts";
+import { createWriteCounters, WriteCounters } from "../../cluster/kv/map/write-counters.ts";
 import { type ClusterConfiguration, type ClusterEvent, eventOf } from "../../cluster/monitoring/cluster-event.ts";
 import type { PeerDebugState } from "../../cluster/monitoring/debug-state.ts";
 import { logReport } from "../../cluster/monitoring/logger.ts";
@@ -63,6 +66,8 @@ export class OwnPeers implements Backend, PeerBackend {
   readonly thread: Control<SupervisorApi>;
   readonly directory: OpenedCluster;
   readonly links: LinkTable;
+  /** What the peers have reported of a state machine of the user's, as of the last start or deploy. */
+  machine: MachineFacts = { version: undefined, hasMap: true };
   readonly exchange = new Exchange((peer) => this.runningQuery(peer));
   readonly reportsExits = true;
   readonly identity = () => ({
@@ -85,6 +90,8 @@ export class OwnPeers implements Backend, PeerBackend {
   readonly #shared: SharedWords;
   readonly #statusTable: StatusTable;
   readonly #fence: Fence;
+  readonly #diskFaults: DiskFaults;
+  readonly #localMap: LocalMap;
   readonly #clientFaults: FaultTable;
   readonly #clientNetwork: ClientNetwork;
   readonly #peerFailures = new PeerFailures();
@@ -111,6 +118,12 @@ export class OwnPeers implements Backend, PeerBackend {
     this.#wallOffset = new Float64Array(shared.wallOffset);
     this.#statusTable = new StatusTable(shared.statusTable, roster);
     this.#fence = new Fence(shared.fence);
+    this.#diskFaults = new DiskFaults(shared.diskFaults);
+    this.#localMap = {
+      counters: new WriteCounters(shared.writes),
+      wall: () => this.client.proposer.clock.wall(),
+      appliedIfHealthy: () => this.#appliedIfHealthy(),
+    };
     this.links = new LinkTable(shared.links, roster);
     this.#clientFaults = new FaultTable(ids);
     this.#clientNetwork = new ClientNetwork(this.#clientFaults, seededRandom(hashSeed(options.seed, "clients")));
@@ -221,7 +234,7 @@ export class OwnPeers implements Backend, PeerBackend {
       hold: (match) => this.#holds.start(match),
       disk: async (id, fault) => {
         this.#checkRunning();
-        new DiskFaults(this.#shared.diskFaults).set(findPeer(this.#roster, id).position, parseDiskFault(fault));
+        this.#diskFaults.set(findPeer(this.#roster, id).position, parseDiskFault(fault));
       },
       clock: async (fault) => {
         this.#checkRunning();
@@ -233,8 +246,7 @@ export class OwnPeers implements Backend, PeerBackend {
 
   /** The injected faults that neither the peers' states nor the blocked links show. */
   faultsInForce(): FaultCall[] {
-    const disks = new DiskFaults(this.#shared.diskFaults);
-    const ofDisks = this.#roster.flatMap(({ id, position }) => diskInForce(id, disks.get(position)));
+    const ofDisks = this.#roster.flatMap(({ id, position }) => diskInForce(id, this.#diskFaults.get(position)));
     return [...this.#holds.inForce, ...ofDisks, ...this.#clientFaults.inForce];
   }
 
@@ -350,6 +362,29 @@ export class OwnPeers implements Backend, PeerBackend {
     findPeer(this.peers, id);
   }
 
+  hasMap(): boolean {
+    return this.machine.hasMap;
+  }
+
+  localMap(): LocalMap {
+    return this.#localMap;
+  }
+
+  /** See `LocalMap.appliedIfHealthy`. */
+  #appliedIfHealthy(): number | undefined {
+    const { leader, isSuspended } = this.client.proposer;
+    if (leader === undefined || isSuspended || this.#isRemoved(leader) || !this.ownsDirectory) return undefined;
+    if (this.#clientFaults.hasClientFaults || this.wallOffsetMs() !== 0) return undefined;
+    for (const { id, position } of this.#roster) {
+      const isAbsent = this.#statusTable.stateOf(id) !== "up" && this.configuration.voters.includes(id);
+      if (isAbsent || this.#diskFaults.has(position)) return undefined;
+      for (const other of this.#roster)
+        if (this.links.fault(this.links.link(id, other.id)) !== "none") return undefined;
+    }
+    const { role, lastApplied } = this.#statusTable.status(leader);
+    return role === "leader" ? lastApplied : undefined;
+  }
+
   wallOffsetMs(): number {
     return this.#wallOffset[0] as number;
   }
@@ -393,7 +428,7 @@ export class OwnPeers implements Backend, PeerBackend {
   async close(): Promise<void> {
     this.#holds.stop();
     // A slow disk must not delay the stop.
-    new DiskFaults(this.#shared.diskFaults).clear();
+    this.#diskFaults.clear();
     const isDemanded = this.#beforeStop !== undefined && (await this.#beforeStop());
     await this.thread.call("stop", { isTemporary: this.directory.temporary, isDemanded }).catch(() => {});
     this.client.proposer.endChannels();
@@ -505,6 +540,7 @@ function createSharedWords(roster: Roster): SharedWords {
     archive: new ArchiveCell().buffer,
     intake: new Intake().buffer,
     diskFaults: new DiskFaults().buffer,
+    writes: createWriteCounters(),
     wallOffset: new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT),
   };
 }

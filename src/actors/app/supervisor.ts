@@ -21,6 +21,7 @@ import type { LeaderOptions, Proposed, ProposeOptions } from "../../cluster/clie
 import { findPeer } from "../../cluster/client/client.ts";
 import type { Engine } from "../../cluster/client/engine.ts";
 import { Purge, type PurgeOptions, type PurgeResult, type PurgeStep } from "../../cluster/client/purge.ts";
+import type { LocalMap } from "../../cluster/client/session-options.ts";
 import type { TypedCalls, TypedWatches } from "../../cluster/client/typed-calls.ts";
 import type { DirectoryOptions } from "../../cluster/directory/locked-cluster.ts";
 import { type OpenedCluster, openCluster } from "../../cluster/directory/open-cluster.ts";
@@ -106,8 +107,6 @@ export class Supervisor extends BaseEngine implements Engine {
   readonly askArchiver: AskArchiver | undefined;
   /** @internal */
   readonly purgeStep: PurgeStep;
-  /** @internal The version under which its peers log commands. Undefined for a built-in state machine. */
-  machineVersion: number | undefined;
   #options: ParsedOptions;
   readonly #backend: OwnPeers;
 
@@ -166,7 +165,7 @@ export class Supervisor extends BaseEngine implements Engine {
     const backend = this.#backend;
     try {
       await awaitRestoredLog(backend.thread.call("start"), backend, this.#options);
-      this.machineVersion = await backend.thread.call("machineVersion");
+      backend.machine = await backend.thread.call("machine");
       backend.throwIfEnded();
     } catch (error) {
       const cause = this.stopReason?.cause;
@@ -211,10 +210,25 @@ export class Supervisor extends BaseEngine implements Engine {
       async startPeers(machine: MachineSpec, checkReplay: boolean | undefined) {
         const deployed = await backend.deploy(machine, checkReplay);
         supervisor.#options = { ...supervisor.#options, machine };
-        supervisor.machineVersion = await backend.thread.call("machineVersion");
+        backend.machine = await backend.thread.call("machine");
         return deployed;
       },
     };
+  }
+
+  /** @internal The version under which its peers log commands. Undefined for a built-in state machine. */
+  get machineVersion(): number | undefined {
+    return this.#backend.machine.version;
+  }
+
+  /** @internal See `SessionHost.hasMap`. */
+  get hasMap(): boolean {
+    return this.#backend.hasMap();
+  }
+
+  /** @internal See `SessionHost.localMap`. */
+  get localMap(): LocalMap {
+    return this.#backend.localMap();
   }
 
   /** @internal Whether any peer is currently in a state machine call. */

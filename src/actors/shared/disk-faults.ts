@@ -49,6 +49,10 @@ export class DiskFaults {
     return { delayMs: (word >> 2) / 1_000 || undefined, fail: FAILURES[word & 3] };
   }
 
+  has(position: number): boolean {
+    return Atomics.load(this.#words, position) !== 0;
+  }
+
   /** Ends all faults, and the delays of the writes that have begun. */
   clear(): void {
     for (const position of this.#words.keys()) {

@@ -158,7 +158,7 @@ export class StatusTable {
   /** The last report of a peer and the state of its thread. If its block has passed to another peer, it reads as down. */
   status(peer: PeerId): PeerStatus {
     const block = this.#block(peer);
-    const state = STATES[Atomics.load(this.#words, 2 * block)] ?? "down";
+    const state = this.stateOf(peer);
     const report = this.#read(block);
     const isLearner = Atomics.load(this.#words, 2 * block + LEARNER_WORD) === 1;
     if (Atomics.load(this.#words, 2 * block + SERIAL_WORD) !== this.#toNumber(peer)) {
@@ -173,6 +173,11 @@ export class StatusTable {
       role: isAlive ? report.role : "follower",
       leader: isAlive ? report.leader : undefined,
     };
+  }
+
+  /** The `state` of {@link status}, for a peer that has its block. */
+  stateOf(peer: PeerId): PeerState {
+    return STATES[Atomics.load(this.#words, 2 * this.#block(peer))] ?? "down";
   }
 
   /** Whether the voters other than `without` are enough to elect a leader, and none of them is the leader yet. */

@@ -90,6 +90,11 @@ export class FaultTable {
     this.#peers = [...peers];
   }
 
+  /** Whether `client` has set a fault for any client. */
+  get hasClientFaults(): boolean {
+    return this.#clients.size > 0;
+  }
+
   /** The rule that `all` has set. Empty if there is none. */
   get ruleOfAllLinks(): CheckedRule {
     return this.#all ?? {};

@@ -6,7 +6,7 @@ import { FUNCTION, numberIn, SIGNAL } from "../../base/options/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { encode, encodeRange } from "../../machine/codec.ts";
-import { kindOfModule } from "../../machine/kinds.ts";
+import { hasMap, kindOfModule, type StateMachineKind } from "../../machine/kinds.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";
@@ -36,7 +36,7 @@ import { type ClientFaults, InjectedFaults } from "./injected-faults.ts";
 import { CLIENT_CLOCK, Proposer, type ProposerEvents } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
 import { Session } from "./session.ts";
-import type { SessionHost, SessionOptions } from "./session-options.ts";
+import type { LocalMap, SessionHost, SessionOptions } from "./session-options.ts";
 import type { StallCause } from "./stall-cause.ts";
 import { Watch } from "./watch.ts";
 import { WatchRounds } from "./watch-rounds.ts";
@@ -50,6 +50,10 @@ export interface Backend extends ProposerEvents {
   readonly tracesStop?: boolean;
   /** See `SessionHost.restarts`. */
   readonly restarts?: Restarts;
+  /** See `SessionHost.hasMap`. It is asked only about a state machine of the user's. Default: true. */
+  hasMap?(): boolean;
+  /** See `SessionHost.localMap`. */
+  localMap?(): LocalMap | undefined;
   /** Replaces the real delay of `SessionHost.pause`. */
   pause?(ms: number, signal: AbortSignal): Promise<void>;
   /** Replaces the timer with which an alarm waits, where time may be skipped and the clock is set only by a fault. */
@@ -122,6 +126,7 @@ export class Client implements SessionHost {
   readonly watches: WatchRounds;
   readonly #alarms = new Set<Alarm>();
   readonly #backend: Backend;
+  #kind: StateMachineKind;
   #isForMap: boolean;
   readonly eventLog: EventLog;
   readonly #logger: Logger | undefined;
@@ -146,9 +151,18 @@ export class Client implements SessionHost {
     this.watches = new WatchRounds(this.proposer, options.retryMs, options.maxPendingBytes, () => this.givenUpCause);
     this.proposer.onDisconnect = () => this.watches.onDisconnect();
     this.#backend = backend;
-    this.#isForMap = isMap(options.machine);
+    this.#kind = kindOf(options.machine);
+    this.#isForMap = hasMap([this.#kind]);
     this.#logger = options.logger;
     this.eventLog = new EventLog(options.logger);
+  }
+
+  get hasMap(): boolean {
+    return this.#kind === "own" ? (this.#backend.hasMap?.() ?? true) : this.#isForMap;
+  }
+
+  get localMap(): LocalMap | undefined {
+    return this.proposer.archiveHold === undefined ? this.#backend.localMap?.() : undefined;
   }
 
   /** Whether it has begun to stop. */
@@ -343,7 +357,8 @@ export class Client implements SessionHost {
   resume(reason: RaftError, machine: ClientOptions["machine"]): void {
     this.#interrupt(reason);
     this.proposer.isSuspended = false;
-    this.#isForMap = isMap(machine);
+    this.#kind = kindOf(machine);
+    this.#isForMap = hasMap([this.#kind]);
   }
 
   #interrupt(reason: RaftError): void {
@@ -375,9 +390,8 @@ export class Client implements SessionHost {
   }
 }
 
-function isMap(machine: ClientOptions["machine"]): boolean {
-  const kind = machine && kindOfModule(machine.module);
-  return kind === "map" || kind === "durable-map";
+function kindOf(machine: ClientOptions["machine"]): StateMachineKind {
+  return machine === undefined ? "own" : kindOfModule(machine.module);
 }
 
 /** Only the error of a failure has the property `cause`. A cause that is no RaftError stays wrapped. */

@@ -1,4 +1,5 @@
 import type { PeerRef } from "../../base/options/peer-ref.ts";
+import type { WriteCounters } from "../kv/map/write-counters.ts";
 import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
 import type { Proposer } from "./proposer.ts";
@@ -18,6 +19,18 @@ export interface SessionOptions {
   readonly expireMs?: number | undefined;
 }
 
+/** What a cache of reads needs of peers that are threads of this process; see kv/read-cache.ts. */
+export interface LocalMap {
+  readonly counters: WriteCounters;
+  /** The cluster's wall clock, in milliseconds since 1970. */
+  wall(): number;
+  /**
+   * An index that the leader has applied. Undefined while a query might not get a prompt answer: while any fault is in
+   * force, a voter is not up, or no leader is known, and once the cluster may have ended.
+   */
+  appliedIfHealthy(): number | undefined;
+}
+
 /** What a session needs from its client. */
 export interface SessionHost {
   readonly proposer: Proposer;
@@ -27,6 +40,10 @@ export interface SessionHost {
   readonly retryMs: number;
   /** Those of a host's replica. Undefined under a supervisor, whose log never loses a committed entry. */
   readonly restarts: Restarts | undefined;
+  /** Whether the state machine is a key-value map, extends one, or has created one in its constructor. */
+  readonly hasMap: boolean;
+  /** Undefined unless the peers are threads of this process, and answers need not wait for the archive. */
+  readonly localMap: LocalMap | undefined;
   /** Draws the random number that distinguishes a session from any other with the same id. */
   readonly drawOwner: () => number;
   /** Waits between two attempts of a caller that polls. */

@@ -16,6 +16,8 @@ export interface VersionReport {
   readonly machine: Declaration;
   readonly state: Omit<AppliedState, "time"> | undefined;
   readonly runs: readonly VersionRun[];
+  /** Whether the machine extends a key-value map, or has created one. */
+  readonly hasMap?: boolean | undefined;
   /** See `StoredVersions.names`. */
   readonly names?: MachineNames | undefined;
 }

@@ -7,6 +7,14 @@ import { type OneState, oneStateFor, sourceOf, withStateOf } from "./one-state.t
 import type { VersionReport } from "./stored-versions.ts";
 import { replaysVersion, type StoredVersions } from "./version-check.ts";
 
+/** What the app needs to know of the state machine that its peers have loaded. */
+export interface MachineFacts {
+  /** Undefined for a built-in state machine. */
+  readonly version: number | undefined;
+  /** See `VersionReport.hasMap`. True for a built-in state machine, whose kind the app knows by itself. */
+  readonly hasMap: boolean;
+}
+
 /**
  * Checks a user's state machine against all stores of a starting cluster at once, before any peer may send. One store
  * with commands that the machine cannot apply refuses the whole start, while the previous release can still use it.
@@ -22,6 +30,7 @@ export class VersionAdmission {
   /** Decided for a peer's first thread. A later one may find a state that this start has written. */
   readonly #oneStates = new Map<PeerId, OneState>();
   #machine: Declaration | undefined;
+  #hasMap = true;
   #previous: number | undefined;
 
   constructor(warn: (warning: RaftError) => void) {
@@ -31,6 +40,10 @@ export class VersionAdmission {
   /** The version of the user's state machine, once a store has opened. */
   get version(): number | undefined {
     return this.#machine?.version;
+  }
+
+  get facts(): MachineFacts {
+    return { version: this.version, hasMap: this.#hasMap };
   }
 
   /** Whether another start has run the same version and code of a user's state machine. */
@@ -64,6 +77,7 @@ export class VersionAdmission {
     this.#latest.set(name, { store, code: machine.code });
     if (this.#previous !== undefined) return;
     this.#machine = machine;
+    this.#hasMap = report.hasMap === true;
     this.#stores.set(name, store);
   }
 

@@ -26,7 +26,10 @@ const FATAL_CODES: readonly RaftErrorCode[] = [
 
 /** What a reader needs from its client. */
 export interface ChangeSource {
-  readonly session: Pick<Session, "read" | "peek" | "observe" | "lastSeen" | "writes" | "reachesLeader" | "generation">;
+  readonly session: Pick<
+    Session,
+    "read" | "peek" | "propose" | "wall" | "observe" | "lastSeen" | "writes" | "reachesLeader" | "generation"
+  >;
   /** The restarts of a host's replica. */
   readonly restarts?: Restarts | undefined;
   /** The peers that the watch may query now. */
@@ -55,6 +58,8 @@ export interface Found {
  * applied only committed entries. Its answer says up to which entry the changes are complete, and the next query waits
  * at a peer until that peer has applied the following entry. So the watch neither misses nor repeats a change, whichever
  * peers answer.
+ *
+ * Only a command makes a key expire. So a reader that is waiting when a deadline comes proposes a sweep.
  */
 export class ChangeReader {
   readonly #source: ChangeSource;
@@ -196,12 +201,12 @@ export class ChangeReader {
    * Waits for an answer with the changes after the given progress. Resolves with undefined if the watch has ended.
    * @throws RaftError `ERR_COMPACTED` if no reachable peer has all of these changes.
    */
-  async find({ after, told }: WatchProgress, wanted: Wanted): Promise<Found | undefined> {
+  async find({ after, told, firstDeadline }: WatchProgress, wanted: Wanted): Promise<Found | undefined> {
     const checkedAt = this.#checkedAt;
     /** The peers that lack some of the changes, with the first index from which each has them all. */
     const lacking = new Map<PeerId, number>();
     const query = { op: "changes", after, told, ...wanted } as const;
-    const wait = { timeoutMs: PEER_TIMEOUT_MS, minIndex: after + 1, consistency: "local" } as const;
+    let deadline = firstDeadline;
     const race = new AbortController();
     const endRace = () => race.abort();
     whenAborted(this.#ended.signal, endRace);
@@ -215,12 +220,18 @@ export class ChangeReader {
           throw compacted(after, Math.min(...lacking.values()));
         const asked = this.#source.session.reachesLeader && !leaderLacks ? [undefined] : peers;
         if (asked.length === 0) return undefined;
+        const timeoutMs = this.#sweepIfDue(deadline);
+        const wait = { timeoutMs, minIndex: after + 1, consistency: "local" } as const;
         let complete: Found | undefined;
         const ask = async (peer: PeerId | undefined) => {
           const found = await this.#query<KeyValueChanges>(query, peer ? { ...wait, via: [peer] } : wait, race.signal);
           if (typeof found !== "object") return found;
           const { answer, index } = found;
-          const end = { after: answer.upTo ?? Math.max(after, index), told: answer.told ?? 0 };
+          const end = {
+            after: answer.upTo ?? Math.max(after, index),
+            told: answer.told ?? 0,
+            firstDeadline: deadlineIn(answer),
+          };
           if (answer.firstIndex <= after + 1) complete = { answer, end, index };
           else if (peer === undefined) leaderLacks = true;
           else lacking.set(peer, answer.firstIndex);
@@ -233,11 +244,34 @@ export class ChangeReader {
         if (isInTrouble && this.#isFork) return undefined;
         if (complete !== undefined) return complete;
         if (lacking.size > 0 && !codes.includes("ERR_OVERLOADED")) misses++;
+        // An idle cluster sends no answer that would tell the deadline.
+        if (codes.includes("ERR_TIMEOUT") && this.session.reachesLeader) deadline ??= await this.#askDeadline(after);
       }
       return undefined;
     } finally {
       forgetAbort(this.#ended.signal, endRace);
     }
+  }
+
+  /**
+   * Proposes a sweep if the deadline has come. Its log entry answers the waiting query, and the next attempt repeats one that
+   * has failed.
+   * @returns how long the next query may wait, in milliseconds.
+   */
+  #sweepIfDue(deadline = Number.POSITIVE_INFINITY): number {
+    if (deadline === Number.POSITIVE_INFINITY) return PEER_TIMEOUT_MS;
+    const leftMs = deadline - this.session.wall();
+    if (leftMs > 0) return Math.min(Math.ceil(leftMs), PEER_TIMEOUT_MS);
+    this.session.propose({ op: "sweep" }, { timeoutMs: PEER_TIMEOUT_MS }).catch(() => {});
+    return PEER_TIMEOUT_MS;
+  }
+
+  /** See `WatchProgress.firstDeadline`. Undefined unless a peer that has applied this entry answers. */
+  async #askDeadline(minIndex: number): Promise<number | undefined> {
+    const query = { op: "changes", after: Number.MAX_SAFE_INTEGER } as const;
+    const wait = { timeoutMs: PEER_TIMEOUT_MS, minIndex, consistency: "local" } as const;
+    const found = await this.#query<KeyValueChanges>(query, wait);
+    return typeof found === "object" ? deadlineIn(found.answer) : undefined;
   }
 
   /**
@@ -265,6 +299,10 @@ export class ChangeReader {
   #pause(signal: AbortSignal): Promise<void> {
     return this.#source.pause?.(RETRY_DELAY_MS, signal) ?? delay(RETRY_DELAY_MS);
   }
+}
+
+function deadlineIn({ firstDeadline = Number.POSITIVE_INFINITY }: KeyValueChanges): number {
+  return firstDeadline;
 }
 
 /** The error for an `after` that is not in this cluster's log. */

@@ -29,13 +29,13 @@ export interface KvChange extends KeyValueChange {
 
 /** The options of {@link KvClient.watch}. */
 export interface KvWatchOptions {
-  /** The key to watch. If it is given, `prefix` is ignored. */
+  /** The key to watch. If it is given, `prefix` is ignored. Neither may be present and undefined. */
   readonly key?: string;
   /** Watches all keys that begin with this string. Default: all keys. */
   readonly prefix?: string;
   /**
    * The watch returns only changes after this one: the `position` of a change or of a client, or the index of a log
-   * entry. Default: the moment at which you request the first change. The watch then returns every successful write
+   * entry. Default: the moment of the call. The watch then returns every successful write
    * that this process begins later, and none that was acknowledged before.
    *
    * An index stands for all changes of its log entry. There is one exception: if this client has stopped a watch of the
@@ -75,12 +75,17 @@ class Watch {
   readonly #reader: ChangeReader;
   /** Identifies the watched keys in {@link StoppedWatches}. */
   readonly #keys: string;
+  /** Undefined with `after`, which is checked when the first change is requested. */
+  readonly #started: Promise<WatchProgress | undefined> | undefined;
 
   constructor(watcher: Watcher, options: KvWatchOptions) {
     this.#watcher = watcher;
     this.#options = options;
     this.#reader = new ChangeReader(watcher, options.signal);
     this.#keys = options.key === undefined ? `all ${options.prefix ?? ""}` : `one ${options.key}`;
+    this.#started = options.after === undefined ? this.#begin() : undefined;
+    // The first request for a change gets the error.
+    this.#started?.catch(() => {});
   }
 
   readonly end = (): void => this.#reader.end();
@@ -88,8 +93,7 @@ class Watch {
   async *changes(): AsyncGenerator<KvChange, void, undefined> {
     const { feeds, route } = this.#watcher;
     const wanted = { key: this.#options.key, prefix: this.#options.prefix };
-    let place = await this.#begin();
-    this.#reader.markChecked();
+    let place = await (this.#started ?? this.#begin());
     let isIdle = true;
     try {
       while (place !== undefined) {
@@ -112,6 +116,12 @@ class Watch {
 
   /** The watch's initial progress; undefined if the watch has ended. */
   async #begin(): Promise<WatchProgress | undefined> {
+    const place = await this.#findStart();
+    this.#reader.markChecked();
+    return place;
+  }
+
+  async #findStart(): Promise<WatchProgress | undefined> {
     const { after } = this.#options;
     if (after === undefined) return this.#reader.start();
     const { positions, stopped } = this.#watcher;

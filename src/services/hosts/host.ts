@@ -84,6 +84,7 @@ export class Host extends BaseEngine implements Engine {
       onApplied: (peer, incarnation, entries) => client.publish({ type: "applied", peer, incarnation, entries }),
       // A local query does not wait for etcd.
       stallCause: (kind) => this.#etcdStall ?? this.#replicaStall ?? (kind === "local" ? undefined : NO_ANSWER),
+      hasMap: () => this.#runner.hasMap,
       runningQuery: () => this.#runner.runningQuery,
       checkPeer: (id) => {
         if (id !== name) throw new RaftError("ERR_UNKNOWN_PEER", `no peer is named "${id}"; this host is ${name}`);

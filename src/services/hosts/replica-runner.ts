@@ -53,6 +53,8 @@ export class ReplicaRunner {
   readonly #preloads = new Preloads(appFlags().preloads);
   readonly #restarter: Restarter;
   readonly #leaseKeeper: LeaseKeeper;
+  /** See `Backend.hasMap`. It is known once a thread is up. */
+  hasMap = true;
   /** Settles each unanswered step of a purge. */
   readonly #purgeSteps = new Numbered<(outcome: PurgeAnswer | ErrorData) => void>();
   /** The warnings of all threads so far. A restarted one would repeat them. */
@@ -170,6 +172,7 @@ export class ReplicaRunner {
       case "up":
         this.#phase = "up";
         this.#cluster = event.cluster;
+        this.hasMap = event.hasMap;
         this.#preloads.haveWorked();
         this.#restarter.onUp();
         // This clears any error reported by an earlier thread.

@@ -11,7 +11,7 @@ import { MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import { flushOutput } from "../../cluster/threads/output.ts";
 import { Parent } from "../../cluster/threads/parent.ts";
 import { type FormerCluster, hasLoadingDrawn, seedCommands, watchProgress } from "../../machine/command-clock.ts";
-import { loadedKinds } from "../../machine/kinds.ts";
+import { hasMap, loadedKinds } from "../../machine/kinds.ts";
 import { mayLoadOnRetry } from "../../machine/load.ts";
 import { replaceTimeOrigin, setMachineClocks } from "../../machine/replace-clocks.ts";
 import { announceRestore } from "../../machine/restores.ts";
@@ -85,7 +85,7 @@ async function main(data: HostData, app: Parent): Promise<void> {
   });
   await host.begin();
   channel.on("message", (request: ChannelRequest) => host.request(request));
-  emit({ kind: "up", cluster: host.cluster });
+  emit({ kind: "up", cluster: host.cluster, hasMap: hasMap(machine.kinds) });
 }
 
 /** Loads the state machine. @returns the options of `HostReplica` that depend on it. */

@@ -66,7 +66,7 @@ export interface PurgeRequest {
 /** A message from the replica's thread to the app's. */
 export type ReplicaEvent =
   /** The replica has applied the log as of its start, and accepts calls. */
-  | { readonly kind: "up"; readonly cluster: string }
+  | { readonly kind: "up"; readonly cluster: string; readonly hasMap: boolean }
   | { readonly kind: "needs-preloads" }
   /** The prefix has another seed than the state machine was loaded with. The thread exits next. */
   | { readonly kind: "needs-seed"; readonly seed: string }

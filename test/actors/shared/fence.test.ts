@@ -13,6 +13,7 @@ import { wake } from "../../../src/actors/transport/wakeup.ts";
 import { momentNow } from "../../../src/base/time/moment.ts";
 import { AppEnd, createChannelMemory } from "../../../src/cluster/client/channel-ends.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
+import { createWriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
 import type { Settings } from "../../../src/cluster/options/settings.ts";
 import { createMachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
 import { spawnThread } from "../../../src/cluster/threads/thread.ts";
@@ -40,6 +41,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     archive: new SharedArrayBuffer(24),
     diskFaults: words(),
     intake: words(),
+    writes: createWriteCounters(),
     wallOffset: new SharedArrayBuffer(8),
   };
   const [rpc, channel] = [new MessageChannel(), new MessageChannel()];

@@ -19,6 +19,8 @@ const VIA = ["p1", "p2", "p3"];
 type Reply = { readonly answer: unknown; readonly index: number } | RaftErrorCode;
 
 const NO_LEADER = {
+  wall: () => 0,
+  propose: () => Promise.reject(new Error("no key has a deadline")),
   reachesLeader: false,
   writes: new LaterWrites(undefined),
   generation: { endReason: undefined },

@@ -34,7 +34,7 @@ afterEach(() => {
 function start(options: Partial<HostOptions> = {}): Promise<Host> {
   thread = new Thread();
   const starting = Host.start({ etcd: { hosts: "127.0.0.1:2379", prefix: "test/" }, ...options });
-  thread.tell({ kind: "up", cluster: "cluster" });
+  thread.tell({ kind: "up", hasMap: true, cluster: "cluster" });
   return starting;
 }
 
@@ -119,7 +119,7 @@ it("a first thread that needs the app's preloads is replaced, and the start goes
   first.tell({ kind: "needs-preloads" });
   await first.terminate();
   await expect.poll(() => thread.listenerCount("message")).toBeGreaterThan(0);
-  thread.tell({ kind: "up", cluster: "second" });
+  thread.tell({ kind: "up", hasMap: true, cluster: "second" });
   await using host = await starting;
   expect(host.cluster).toBe("second");
 });

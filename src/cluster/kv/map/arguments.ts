@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
+import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { type OptionNames, strictOptions } from "../../../base/options/option-names.ts";
 import { isWellFormed } from "../../../machine/well-formed.ts";
 import {
@@ -8,6 +9,7 @@ import {
   type KeyValueQuery,
   type KeyValueWrite,
   MAX_KEY_BYTES,
+  MAX_TTL_MS,
   type VersionCheck,
 } from "./key-value-types.ts";
 
@@ -17,17 +19,21 @@ import {
  */
 
 const KEYED = { op: true, key: true };
+const TIMED = { ...KEYED, ttlMs: true };
 const COMMAND_FIELDS = {
   get: strictOptions("get: ", KEYED),
   delete: strictOptions("delete: ", KEYED),
-  put: strictOptions("put: ", { ...KEYED, value: true }),
-  append: strictOptions("append: ", { ...KEYED, value: true }),
-  set: strictOptions("set: ", { ...KEYED, value: true, version: true }),
-  cas: strictOptions("cas: ", { ...KEYED, value: true, expected: true }),
+  put: strictOptions("put: ", { ...TIMED, value: true }),
+  append: strictOptions("append: ", { ...TIMED, value: true }),
+  set: strictOptions("set: ", { ...TIMED, value: true, version: true }),
+  cas: strictOptions("cas: ", { ...TIMED, value: true, expected: true }),
+  increment: strictOptions("increment: ", { ...TIMED, by: true }),
+  expire: strictOptions("expire: ", { ...TIMED, version: true }),
+  sweep: strictOptions("sweep: ", { op: true }),
   txn: strictOptions("txn: ", { op: true, commands: true, checks: true }),
 };
-/** An entry that was read may serve as a check, so it may have a `value`. */
-const CHECK_FIELDS = strictOptions("txn: checks.", { key: true, version: true, value: true });
+/** An entry that was read may serve as a check, so it may have a `value` and a deadline. */
+const CHECK_FIELDS = strictOptions("txn: checks.", { key: true, version: true, value: true, expiresAt: true });
 const QUERY_FIELDS: Readonly<Record<KeyValueQuery["op"], OptionNames>> = {
   get: COMMAND_FIELDS.get,
   entry: strictOptions("entry: ", KEYED),
@@ -44,8 +50,12 @@ const QUERY_FIELDS: Readonly<Record<KeyValueQuery["op"], OptionNames>> = {
  */
 export function checkCommand(given: unknown): void {
   const command = fieldsOf<KeyValueCommand>(given, "command", "an object with an op, for the key-value map");
+  if (command.op === "sweep") {
+    COMMAND_FIELDS.sweep.checkNames(command);
+    return;
+  }
   if (command.op !== "txn") {
-    checkWrite(command, "put, set, get, append, delete, cas or txn");
+    checkWrite(command, "put, set, get, append, increment, expire, delete, cas, txn or sweep");
     return;
   }
   COMMAND_FIELDS.txn.checkNames(command);
@@ -62,6 +72,16 @@ export function checkQuery(query: unknown): void {
   if (!isObject(query)) return;
   const { op } = query as KeyValueQuery;
   if (typeof op === "string" && Object.hasOwn(QUERY_FIELDS, op)) QUERY_FIELDS[op].checkNames(query);
+  if (op === "keys" || op === "scan") refuseUndefined(`${op}: `, query, "prefix");
+}
+
+/**
+ * A selector that a failed lookup has left undefined must not select all keys.
+ * @throws RaftError `ERR_INVALID_OPTION` if the field is present and undefined.
+ */
+export function refuseUndefined(place: string, options: object, field: "key" | "prefix"): void {
+  if (!(field in options) || Reflect.get(options, field) !== undefined) return;
+  throw invalidOption(place + field, "a string, or no such field for all keys", undefined);
 }
 
 /** Whether the text can be encoded, and has no more characters than a key may have. */
@@ -91,6 +111,17 @@ export function checkText(value: unknown): string {
   throw invalid("value", "a string to append", value);
 }
 
+/** Checks the number that `increment` adds. */
+export function checkAmount(by: unknown): number {
+  if (Number.isSafeInteger(by)) return by as number;
+  throw invalid("by", "a safe integer", by);
+}
+
+export function checkTtl(ttlMs: unknown): number {
+  if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= MAX_TTL_MS) return ttlMs;
+  throw invalid("ttlMs", `milliseconds above 0, up to ${MAX_TTL_MS}`, ttlMs);
+}
+
 export function checkVersion(version: unknown): number {
   if (Number.isInteger(version) && (version as number) >= 0) return version as number;
   const error = invalid("version", "a whole number, 0 for an absent key", version);
@@ -103,8 +134,27 @@ export function checkVersion(version: unknown): number {
 function checkWrites(commands: unknown): void {
   if (!Array.isArray(commands)) throw invalid("commands", "an array", commands);
   for (const command of commands) {
-    checkWrite(fieldsOf<KeyValueWrite>(command, "commands", "objects"), "put, set, get, append, delete or cas");
+    checkWrite(
+      fieldsOf<KeyValueWrite>(command, "commands", "objects"),
+      "put, set, get, append, increment, expire, delete or cas",
+    );
   }
+  refuseOwnConditions(commands);
+}
+
+/** If the condition of one write failed, the other writes would still be applied. */
+function refuseOwnConditions(commands: readonly KeyValueWrite[]): void {
+  const writes = commands.filter(({ op }) => op !== "get");
+  const conditional = writes.find((write) => "version" in write || "expected" in write);
+  if (conditional === undefined || writes.length === 1) return;
+  const { op, key } = conditional;
+  const [field, version] =
+    "version" in conditional ? ["version", conditional.version] : ["expected", "entry?.version ?? 0"];
+  throw new RaftError(
+    "ERR_INVALID_COMMAND",
+    `txn: the ${op} of ${inspect(key)} has its own ${field}, and the other writes would be applied even if that failed. ` +
+      `Make it a condition of the whole transaction, with checks: [{ key: ${inspect(key)}, version: ${version} }]`,
+  );
 }
 
 function checkChecks(checks: unknown): void {
@@ -123,6 +173,7 @@ function checkWrite(write: KeyValueWrite, ops: string): void {
   checkKey(write.key);
   refuseIgnoredConditions(write);
   COMMAND_FIELDS[write.op].checkNames(write);
+  if (write.op !== "expire" && "ttlMs" in write && write.ttlMs !== undefined) checkTtl(write.ttlMs);
 }
 
 function checkOperands(write: KeyValueWrite, ops: string): void {
@@ -140,6 +191,13 @@ function checkOperands(write: KeyValueWrite, ops: string): void {
     case "append":
       checkText(write.value);
       return;
+    case "increment":
+      checkAmount(write.by);
+      return;
+    case "expire":
+      if ("version" in write) checkVersion(write.version);
+      if (write.ttlMs !== null) checkTtl(write.ttlMs);
+      return;
     case "cas":
       if (!("expected" in write)) {
         const message = "cas: expected: not given; give undefined for an absent key";
@@ -155,7 +213,7 @@ function checkOperands(write: KeyValueWrite, ops: string): void {
 /** The map would apply a command regardless of a condition that belongs to another `op`. */
 function refuseIgnoredConditions(write: KeyValueWrite): void {
   const { op, key } = write;
-  if (op !== "set" && "version" in write) {
+  if (op !== "set" && op !== "expire" && "version" in write) {
     const check = inspect({ key, version: write.version ?? 0 });
     throw ignoredCondition(op, "version", write.version, `make it the condition of a txn, with checks: [${check}]`);
   }

@@ -3,10 +3,11 @@ import { blindDelete, getStored, putDecoded, type StoredValue } from "../../../m
 import { noteBuiltIn, noteMapClass } from "../../../machine/kinds.ts";
 import { endOfValue, uintAt } from "../../../machine/msgpack.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
-import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
-import type { Cell, Cells, WritableCells } from "./cells.ts";
+import type { DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
+import { type Cell, type Cells, type Deadline, entryWith, type WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";
-import { type KeyValueMapOptions, MAP_OPTIONS } from "./key-value.ts";
+import { deadlineKey, deadlineOf } from "./expiry.ts";
+import { type KeyValueMapOptions, MAP_OPTIONS, type MapContext, presentTime } from "./key-value.ts";
 import { answer, execute } from "./key-value-rules.ts";
 import {
   type KeyValueAnswer,
@@ -15,6 +16,7 @@ import {
   type KeyValueResult,
   MAX_STRING_LENGTH,
 } from "./key-value-types.ts";
+import { WRITE_COUNTERS, type WriteCounters } from "./write-counters.ts";
 
 /**
  * A value for the option `machine`: the key-value map with its entries in the peers' stores, not in their memory. It
@@ -22,14 +24,21 @@ import {
  */
 export const durableKeyValueMap: URL = ownModule("cluster/kv/map/durable-key-value");
 
-/** The prefix of the entries' keys in the durable state. Each record holds an entry's value and version. */
+/** The prefix of the entries' keys in the durable state. Each record holds an entry's value, its version, and any deadline. */
 const ENTRY = "e";
 /** The key of the number of entries in the durable state. */
 const SIZE = "n";
 /** The key of {@link WritableCells.deletedVersion}. Commands of the first edition do not write it. */
 const DELETED_VERSION = "deleted-version";
+/** The prefix of the index of deadlines, which has a `deadlineKey` for each. */
+const DEADLINE = "x";
+/** The keys of {@link Cells.firstDeadline} and {@link Cells.expiredAt}. They are absent while they have their defaults. */
+const FIRST_DEADLINE = "first-deadline";
+const EXPIRED_AT = "time-of-expiry";
 
-type EntryRecord = readonly [value: unknown, version: number];
+type EntryRecord = readonly [value: unknown, version: number, expiresAt?: number];
+/** The first byte of an encoded record without a deadline. */
+const TWO_ITEMS = 0x92;
 
 /**
  * The key-value map with its entries in the peer's store: for maps that are larger than the memory, or that must be
@@ -41,6 +50,7 @@ export default class DurableKeyValueMap
   readonly durable = true;
   readonly version = 2;
   #history: ChangeHistory;
+  #counters: WriteCounters | undefined;
 
   static {
     noteMapClass(DurableKeyValueMap, "durable-map");
@@ -58,8 +68,14 @@ export default class DurableKeyValueMap
     this.#history = this.#history.emptyAfter(index);
   }
 
-  apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index">, state: StateWriter): KeyValueResult {
-    return execute(new StoredWritableCells(state, index, hasAppend(command)), command, index, this.#history);
+  /** @internal */
+  [WRITE_COUNTERS](counters: WriteCounters): void {
+    this.#counters = counters;
+  }
+
+  apply(command: KeyValueCommand, { index, time = presentTime() }: MapContext, state: StateWriter): KeyValueResult {
+    const cells = new StoredWritableCells(state, index, hasAppend(command));
+    return execute(cells, command, { index, time, history: this.#history, counters: this.#counters });
   }
 
   query(query: KeyValueQuery, state: StateReader): KeyValueAnswer {
@@ -79,6 +95,20 @@ class StoredCells implements Cells {
     return (this.#state.get(SIZE) as number | undefined) ?? 0;
   }
 
+  get firstDeadline(): number {
+    return (this.#state.get(FIRST_DEADLINE) as number | undefined) ?? Number.POSITIVE_INFINITY;
+  }
+
+  get expiredAt(): number {
+    return (this.#state.get(EXPIRED_AT) as number | undefined) ?? 0;
+  }
+
+  *deadlines(): Generator<Deadline> {
+    // Beginning at the first deadline skips the deleted records that a write-back has yet to remove.
+    const from = DEADLINE + deadlineKey(Math.min(this.firstDeadline, Number.MAX_SAFE_INTEGER));
+    for (const [key] of this.#state.entries({ prefix: DEADLINE, from })) yield deadlineOf(key.slice(DEADLINE.length));
+  }
+
   get(key: string): Cell | undefined {
     return cellOf(key, this.#state.get(ENTRY + key));
   }
@@ -96,8 +126,8 @@ class StoredWritableCells extends StoredCells implements WritableCells {
   readonly #writer: StateWriter;
   readonly #index: number;
   readonly #hasAppend: boolean;
-  /** Whether each key that this command has read or written exists now. It saves `set` a second lookup. */
-  readonly #exists = new Map<string, boolean>();
+  /** The present entry of each key that this command has read or written. It saves `set` a second lookup. */
+  readonly #known = new Map<string, Cell | undefined>();
 
   /**
    * @param index the index of the command's log entry.
@@ -124,29 +154,56 @@ class StoredWritableCells extends StoredCells implements WritableCells {
     this.#writer.put(DELETED_VERSION, version);
   }
 
+  override get firstDeadline(): number {
+    return super.firstDeadline;
+  }
+
+  override set firstDeadline(time: number) {
+    if (time === Number.POSITIVE_INFINITY) blindDelete(this.#writer, FIRST_DEADLINE);
+    else this.#writer.put(FIRST_DEADLINE, time);
+  }
+
+  override get expiredAt(): number {
+    return super.expiredAt;
+  }
+
+  override set expiredAt(time: number) {
+    this.#writer.put(EXPIRED_AT, time);
+  }
+
   override get(key: string): Cell | undefined {
     const stored = getStored(this.#writer, ENTRY + key);
-    this.#exists.set(key, stored !== undefined);
-    return stored && new LazyCell(key, stored);
+    const cell = stored && new LazyCell(key, stored);
+    this.#known.set(key, cell);
+    return cell;
   }
 
   set(key: string, cell: Cell | undefined): void {
     const state = this.#writer;
-    const exists = this.#exists.get(key) ?? this.get(key) !== undefined;
-    this.#exists.set(key, cell !== undefined);
+    const before = this.#known.has(key) ? this.#known.get(key) : this.get(key);
+    this.#known.set(key, cell);
+    this.#moveDeadline(key, before?.expiresAt, cell?.expiresAt);
     if (cell === undefined) {
-      if (!exists) return;
+      if (before === undefined) return;
       blindDelete(state, ENTRY + key);
       state.put(SIZE, this.size - 1);
       return;
     }
-    if (!exists) state.put(SIZE, this.size + 1);
-    const { value, version } = cell;
-    const record: EntryRecord = [value, version];
+    if (before === undefined) state.put(SIZE, this.size + 1);
+    const { value, version, expiresAt } = cell;
+    const record: EntryRecord = expiresAt === undefined ? [value, version] : [value, version, expiresAt];
     // Such a string can be encoded later: it is short enough, and its parts were decoded, so they are well-formed.
     if (this.#hasAppend && typeof value === "string" && value.length <= MAX_STRING_LENGTH) {
       putDecoded(state, ENTRY + key, record, value.length);
     } else state.put(ENTRY + key, record);
+  }
+
+  #moveDeadline(key: string, from: number | undefined, to: number | undefined): void {
+    if (from === to) return;
+    if (from !== undefined) blindDelete(this.#writer, DEADLINE + deadlineKey(from, key));
+    if (to === undefined) return;
+    this.#writer.put(DEADLINE + deadlineKey(to, key), true);
+    if (to < this.firstDeadline) this.firstDeadline = to;
   }
 }
 
@@ -171,6 +228,10 @@ class LazyCell implements Cell {
     return this.#version;
   }
 
+  get expiresAt(): number | undefined {
+    return this.#stored.bytes?.[0] === TWO_ITEMS ? undefined : this.#decoded()[2];
+  }
+
   #decoded(): EntryRecord {
     this.#record ??= this.#stored.decode() as EntryRecord;
     return this.#record;
@@ -193,6 +254,6 @@ function hasAppend(command: KeyValueCommand): boolean {
 
 function cellOf(key: string, stored: unknown): Cell | undefined {
   if (stored === undefined) return undefined;
-  const [value, version] = stored as EntryRecord;
-  return { key, value, version };
+  const [value, version, expiresAt] = stored as EntryRecord;
+  return entryWith(key, value, version, expiresAt);
 }

@@ -1,4 +1,4 @@
-import { endOfPlain } from "../../../machine/msgpack.ts";
+import { endOfDecodable } from "../../../machine/msgpack.ts";
 import type { Source } from "../../../machine/source.ts";
 import { hashOfText } from "./key-hash.ts";
 
@@ -42,6 +42,8 @@ const NO_VERSION = Buffer.from("\xa7version\xd4\0\0", "latin1");
 /** The type bytes of a string of up to 31 bytes (fixstr, with the length in the low bits) and of up to 255 (str 8). */
 const SHORT_TEXT = 0xa0;
 const TEXT = 0xd9;
+/** The type byte of undefined. */
+const UNDEFINED = 0xd4;
 
 /** An object for {@link readPut} to fill. */
 export function emptyPut(): EncodedPut {
@@ -51,8 +53,8 @@ export function emptyPut(): EncodedPut {
 /**
  * Locates the key and value of the command from `start` to `end`, and records them in `put`.
  * @returns whether the command can be applied without decoding it: a put, or a set without a version, whose fields are
- * in the order of `KeyValueWrite`, whose key is 1 to 255 ASCII characters, and whose value is not an array, object,
- * date or undefined.
+ * in the order of `KeyValueWrite`, whose key is 1 to 255 ASCII characters, and whose value can be decoded, and is
+ * not undefined.
  */
 export function readPut({ bytes, view }: Source, start: number, end: number, put: EncodedPut): boolean {
   const key = start + BYTES_BEFORE_KEY;
@@ -65,7 +67,7 @@ export function readPut({ bytes, view }: Source, start: number, end: number, put
   const value = keyEnd + BYTES_BEFORE_VALUE;
   if (keyEnd === text || value >= end) return false;
   if (view.getInt32(keyEnd, true) !== VALUE_BEGIN || view.getInt32(value - 4, true) !== VALUE_END) return false;
-  const valueEnd = endOfPlain(bytes, value);
+  const valueEnd = bytes[value] === UNDEFINED ? 0 : endOfDecodable(bytes, value, end);
   const fields = view.getInt32(start, true);
   const isWhole =
     fields === THREE_FIELDS

@@ -9,10 +9,14 @@ import type { Chunk } from "./row-arena.ts";
 /*
  * A row is an entry of the key-value map as bytes, in snapshots and in memory: the encoded array of its key, version
  * and value. The value comes last, so that key and version can be read without decoding it.
+ *
+ * The row of an entry with a deadline has that as a fourth item. It occurs only in snapshots: in memory, such an entry is
+ * an object.
  */
 
-/** The first byte of every row: that of an encoded array with three items. */
+/** The first byte of a row in memory: that of an encoded array with three items. */
 export const ROW = 0x93;
+const ROW_WITH_DEADLINE = 0x94;
 const NOT_ASCII = 0x80;
 
 /** A cell that is a view of a row. It decodes its key, version and value each time they are read. */
@@ -58,8 +62,15 @@ export function rowAt(chunk: Chunk, start: number): RowCell {
 }
 
 /** Encodes an entry as a row. The bytes are valid only until another value is encoded. */
-export function packRow({ key, version, value }: KeyValueEntry): Uint8Array {
-  return packTransient([key, version, value]);
+export function packRow({ key, version, value, expiresAt }: Cell): Uint8Array {
+  return packTransient(expiresAt === undefined ? [key, version, value] : [key, version, value, expiresAt]);
+}
+
+/** Decodes the row of an entry with a deadline. Undefined for any other row. */
+export function entryWithDeadline(bytes: Uint8Array, start: number, end: number): KeyValueEntry | undefined {
+  if (bytes[start] !== ROW_WITH_DEADLINE) return undefined;
+  const [key, version, value, expiresAt] = decodeWithin(bytes, start, end) as [string, number, unknown, number];
+  return { key, value, version, expiresAt };
 }
 
 /** @throws Error if the bytes from `start` to `end` do not begin with a valid row header. */

@@ -2,11 +2,12 @@ import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { isEqual } from "../../../base/is-equal.ts";
 import { decodeWithin, packTransient } from "../../../machine/codec.ts";
-import { isFirstEdition } from "../../../machine/edition.ts";
+import { isFirstEdition, isSinceThirdEdition } from "../../../machine/edition.ts";
 import { replicaLocal } from "../../../machine/replica-local.ts";
 import { joinRows, type RowPlace } from "../../../machine/rows.ts";
-import type { Cell, Cells, WritableCells } from "./cells.ts";
+import { type Cell, type Cells, entryWith, removeCell, type WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
+import { type Expiring, LiveCells, REMOVED_BY_COMMAND, REMOVED_BY_SWEEP, removeDue, visibleCells } from "./expiry.ts";
 import { packRow } from "./key-value-row.ts";
 import {
   type CompareAndSwapResult,
@@ -22,9 +23,12 @@ import {
   MAX_KEY_BYTES,
   MAX_PAGE,
   MAX_STRING_LENGTH,
+  MAX_TTL_MS,
   type TransactionResult,
 } from "./key-value-types.ts";
 import { ReturnedValues } from "./returned-values.ts";
+import { StagedCells } from "./staged-cells.ts";
+import { slotOf, type WriteCounters } from "./write-counters.ts";
 
 /*
  * The commands and queries of the key-value map, for maps in memory and durable ones. Invalid commands and queries
@@ -33,41 +37,56 @@ import { ReturnedValues } from "./returned-values.ts";
  * Commands of the first edition begin each new entry at version 1, and their transactions return any amount. The
  * versions that they have deleted are not recorded. Each map covers those with a log index in `deletedVersion`, since a
  * version exceeds the index only if transactions have written its key several times each.
+ *
+ * Commands before the third edition have no `increment`, `expire` or `sweep`, and their `ttlMs` is ignored.
  */
 
 const DEFAULT_PAGE = 100;
 /** A page ends when its entries take more than about this many bytes. */
 const LISTING_BYTES = 1 << 20;
 
-/**
- * Applies a command. If it throws, nothing was changed.
- * @param index the index of the command's log entry.
- * @param history receives the changes.
- */
+/** The log entry of a command, and who learns of its changes. */
+export interface Execution {
+  readonly index: number;
+  readonly time: number;
+  readonly history: ChangeHistory;
+  readonly counters: WriteCounters | undefined;
+}
+
+/** Applies a command. If it throws, nothing was changed. */
 export function execute(
-  cells: WritableCells,
+  cells: Cells & Expiring & WritableCells,
   command: KeyValueCommand,
-  index: number,
-  history: ChangeHistory,
+  execution: Execution,
 ): KeyValueResult {
-  const tracked = new TrackedCells(cells, index, history);
-  if (command?.op !== "txn") return write(tracked, command);
-  const staged = new StagedCells(tracked);
-  const result = transact(staged, command);
+  const tracked = new TrackedCells(cells, execution);
+  const { firstDeadline } = cells;
+  const time = firstDeadline === Number.POSITIVE_INFINITY ? execution.time : Math.max(execution.time, cells.expiredAt);
+  if (time < firstDeadline) return run(tracked, command, time);
+  const result = run(new LiveCells(tracked, time), command, time);
+  removeDue(cells, tracked, time, command.op === "sweep" ? REMOVED_BY_SWEEP : REMOVED_BY_COMMAND + tracked.writes);
+  if (cells.firstDeadline <= time) execution.counters?.addExpiry();
+  return result;
+}
+
+function run(cells: WritableCells, command: KeyValueCommand, time: number): KeyValueResult {
+  if (command?.op === "sweep" && isSinceThirdEdition()) return undefined;
+  if (command?.op !== "txn") return write(cells, command as KeyValueWrite, time);
+  const staged = new StagedCells(cells);
+  const result = transact(staged, command, time);
   staged.release();
   return result;
 }
 
-/** Adds each change to the history. */
+/** Counts each change, and adds it to the history. */
 class TrackedCells implements WritableCells {
+  writes = 0;
   readonly #cells: WritableCells;
-  readonly #index: number;
-  readonly #history: ChangeHistory;
+  readonly #execution: Execution;
 
-  constructor(cells: WritableCells, index: number, history: ChangeHistory) {
+  constructor(cells: WritableCells, execution: Execution) {
     this.#cells = cells;
-    this.#index = index;
-    this.#history = history;
+    this.#execution = execution;
   }
 
   get deletedVersion(): number {
@@ -82,51 +101,19 @@ class TrackedCells implements WritableCells {
     return this.#cells.get(key);
   }
 
-  set(key: string, cell: Cell | undefined): void {
+  set(key: string, cell: Cell | undefined, isRenewal = false): void {
+    const { index, history, counters } = this.#execution;
     this.#cells.set(key, cell);
-    this.#history.add(this.#index, cell ?? { key, value: undefined, version: 0 });
-  }
-}
-
-/** Buffers a transaction's changes until `release`. The transaction's own reads see them at once. */
-class StagedCells implements WritableCells {
-  readonly #cells: WritableCells;
-  readonly #written = new Map<string, Cell | undefined>();
-  #deletedVersion: number | undefined;
-
-  constructor(cells: WritableCells) {
-    this.#cells = cells;
-  }
-
-  get deletedVersion(): number {
-    return this.#deletedVersion ?? this.#cells.deletedVersion;
-  }
-
-  set deletedVersion(version: number) {
-    this.#deletedVersion = version;
-  }
-
-  get(key: string): Cell | undefined {
-    return this.#written.has(key) ? this.#written.get(key) : this.#cells.get(key);
-  }
-
-  set(key: string, cell: Cell | undefined): void {
-    this.#written.set(key, cell);
-  }
-
-  /** Applies the buffered changes. */
-  release(): void {
-    if (this.#deletedVersion !== undefined) this.#cells.deletedVersion = this.#deletedVersion;
-    for (const [key, cell] of this.#written) {
-      // A key that the transaction has both created and deleted has not changed.
-      if (cell !== undefined || this.#cells.get(key) !== undefined) this.#cells.set(key, cell);
-    }
+    this.writes++;
+    counters?.addWrite(slotOf(key));
+    if (!isRenewal) history.add(index, cell ?? { key, value: undefined, version: 0 });
   }
 }
 
 /** Answers a query. @param history the latest changes, for `changes` queries. */
-export function answer(cells: Cells, query: KeyValueQuery, history: ChangeHistory): KeyValueAnswer {
+export function answer(all: Cells, query: KeyValueQuery, history: ChangeHistory): KeyValueAnswer {
   if (typeof query !== "object" || query === null) throw new Error(`expected a query, got ${inspect(query)}`);
+  const cells = visibleCells(all);
   switch (query.op) {
     case "get":
       return cells.get(checkKey(query).key)?.value;
@@ -146,8 +133,12 @@ export function answer(cells: Cells, query: KeyValueQuery, history: ChangeHistor
       checkText("changes", "key", key);
       checkText("changes", "prefix", prefix);
       const fits = key === undefined ? (other: string) => other.startsWith(prefix) : (other: string) => other === key;
-      if (told === undefined) return replicaLocal(history.since(after, fits, MAX_PAGE));
-      return replicaLocal(history.part(after, told, fits, query.smallValues === true));
+      const found =
+        told === undefined
+          ? history.since(after, fits, MAX_PAGE)
+          : history.part(after, told, fits, query.smallValues === true);
+      const { firstDeadline } = cells;
+      return replicaLocal(firstDeadline === Number.POSITIVE_INFINITY ? found : { ...found, firstDeadline });
     }
     case "size":
       return cells.size;
@@ -164,44 +155,91 @@ export function needsOrder({ op }: KeyValueQuery): boolean {
 }
 
 /** Applies a single-key command. The write is its last step, so a command that throws has changed nothing. */
-function write(cells: WritableCells, command: KeyValueWrite): KeyValueResult<KeyValueWrite> {
+function write(cells: WritableCells, command: KeyValueWrite, time: number): KeyValueResult<KeyValueWrite> {
   const { key } = checkKey(command);
   const before = cells.get(key);
+  if ((command.op === "increment" || command.op === "expire") && !isSinceThirdEdition()) throw unknownWrite(command);
   switch (command.op) {
     case "put":
-      put(cells, key, definedValue(command), before);
+      put(cells, key, definedValue(command), before, deadlineAfter(command, time));
       return before !== undefined;
     case "set": {
       const version = before?.version ?? 0;
       const value = definedValue(command);
+      const expiresAt = deadlineAfter(command, time);
       if (command.version !== undefined && checkVersion("set", command.version) !== version) {
         return { ok: false, version };
       }
-      return { ok: true, version: put(cells, key, value, before) };
+      return { ok: true, version: put(cells, key, value, before, expiresAt) };
     }
     case "get":
       return before?.value;
     case "append": {
       const text = joined(before?.value, command);
-      put(cells, key, text, before);
+      put(cells, key, text, before, keptDeadline(before, command, time));
       return text.length;
     }
+    case "increment": {
+      const sum = incremented(before?.value, command);
+      put(cells, key, sum, before, keptDeadline(before, command, time));
+      return sum;
+    }
+    case "expire": {
+      const expiresAt = command.ttlMs === null ? undefined : deadlineIn(command.op, command.ttlMs, time);
+      const version = command.version === undefined ? before?.version : checkVersion("expire", command.version);
+      if (before === undefined || before.version !== version) return false;
+      cells.set(key, entryWith(key, before.value, version, expiresAt), true);
+      return true;
+    }
     case "delete":
-      if (before !== undefined) remove(cells, key, before.version);
+      if (before !== undefined) removeCell(cells, key, before.version);
       return before !== undefined;
-    case "cas":
+    case "cas": {
       if (!("expected" in command)) throw new Error("cas: expected: not given; give undefined for an absent key");
       definedValue(command);
+      const expiresAt = deadlineAfter(command, time);
       if (!isEqual(before?.value, command.expected)) return { swapped: false, value: before?.value };
-      put(cells, key, command.value, before);
+      put(cells, key, command.value, before, expiresAt);
       return { swapped: true, value: undefined };
+    }
     default:
-      throw unknownOp(command, "put, set, get, append, delete, cas or txn");
+      throw unknownWrite(command);
   }
 }
 
+/** A session remembers this error, so its text is a part of the state. */
+function unknownWrite(command: unknown): Error {
+  const known = isSinceThirdEdition() ? "increment, expire, cas, txn or sweep" : undefined;
+  return unknownOp(
+    command,
+    known ? `put, set, get, append, delete, ${known}` : "put, set, get, append, delete, cas or txn",
+  );
+}
+
+type WithTtl = { readonly op: string; readonly ttlMs?: number | undefined };
+
+/** The deadline that a write asks for; undefined for none. */
+function deadlineAfter({ op, ttlMs }: WithTtl, time: number): number | undefined {
+  return ttlMs === undefined || !isSinceThirdEdition() ? undefined : deadlineIn(op, ttlMs, time);
+}
+
+/** The deadline after a write that sets one only if it creates the key. */
+function keptDeadline(before: Cell | undefined, command: WithTtl, time: number): number | undefined {
+  const asked = deadlineAfter(command, time);
+  return before === undefined ? asked : before.expiresAt;
+}
+
+function deadlineIn(op: string, ttlMs: number, time: number): number {
+  if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= MAX_TTL_MS) return Math.ceil(time) + Math.ceil(ttlMs);
+  throw new Error(`${op}: ttlMs: expected milliseconds above 0, up to ${MAX_TTL_MS}, got ${inspect(ttlMs)}`);
+}
+
 /** Applies a transaction. `cells` must buffer its changes, since a later command may throw. */
-function transact(cells: WritableCells, { checks = [], commands }: KeyValueTransaction): TransactionResult {
+function transact(
+  cells: WritableCells,
+  { checks = [], commands }: KeyValueTransaction,
+  time: number,
+): TransactionResult {
   if (!Array.isArray(commands)) throw new Error(`txn: commands: expected an array, got ${inspect(commands)}`);
   if (!Array.isArray(checks)) throw new Error(`txn: checks: expected an array, got ${inspect(checks)}`);
   for (const { key, version: expected } of checks) {
@@ -210,7 +248,7 @@ function transact(cells: WritableCells, { checks = [], commands }: KeyValueTrans
   }
   const returned = isFirstEdition() ? undefined : new ReturnedValues();
   const results = commands.map((command: KeyValueWrite) => {
-    const result = write(cells, command);
+    const result = write(cells, command, time);
     if (command.op === "get") returned?.add(result);
     else if (command.op === "cas") returned?.add((result as CompareAndSwapResult).value);
     return result;
@@ -252,7 +290,7 @@ function entryAt(cells: Cells, key: string): KeyValueEntry | undefined {
 }
 
 function entryOf(cell: Cell): KeyValueEntry {
-  return cell.entry?.() ?? cell;
+  return cell.entry?.() ?? (cell as KeyValueEntry);
 }
 
 /** The entries whose keys begin with `prefix`, from the key `from` on. */
@@ -265,9 +303,15 @@ function* beginningWith(cells: Cells, from: string, prefix: string): Generator<C
 }
 
 /** Puts a value, and returns its version. @param before the entry that it replaces. */
-function put(cells: WritableCells, key: string, value: unknown, before: Cell | undefined): number {
+function put(
+  cells: WritableCells,
+  key: string,
+  value: unknown,
+  before: Cell | undefined,
+  expiresAt: number | undefined,
+): number {
   const version = 1 + (before?.version ?? versionBeforeCreation(cells));
-  cells.set(key, { key, value, version });
+  cells.set(key, entryWith(key, value, version, expiresAt));
   return version;
 }
 
@@ -276,23 +320,20 @@ export function versionBeforeCreation(cells: WritableCells): number {
   return isFirstEdition() ? 0 : cells.deletedVersion;
 }
 
-function remove(cells: WritableCells, key: string, version: number): void {
-  if (!isFirstEdition() && version > cells.deletedVersion) cells.deletedVersion = version;
-  cells.set(key, undefined);
-}
-
 /** A hash of all entries. Each entry is re-encoded, so that the hash does not depend on how the map was built. */
 function digest(cells: Cells): string {
   const hash = createHash("sha256");
-  const all = rows([cells.size, 0, FORMER_FORMAT], cells.from(""), (cell) => packRow(entryOf(cell)));
+  const all = rows([cells.size, 0, DIGEST_FORMAT], cells.from(""), (cell) => packRow(entryOf(cell)));
   for (const chunk of joinRows(all)) hash.update(chunk);
   return hash.digest("hex");
 }
 
-/** The format of the map's snapshots. */
-const SNAPSHOT_FORMAT = 4;
-/** The format whose header lacks `deletedVersion`. Those before it had other rows. */
-const FORMER_FORMAT = 3;
+/** The format of the map's snapshots. Format 4 has no deadlines, and 3 lacks `deletedVersion` too. */
+const SNAPSHOT_FORMAT = 5;
+/** The oldest format that is read. Those before it had other rows. */
+const OLDEST_FORMAT = 3;
+/** A digest hashes a snapshot of this format, so that equal entries keep their digest. */
+const DIGEST_FORMAT = 3;
 
 /** What a snapshot has besides its entries. */
 interface Head {
@@ -302,11 +343,13 @@ interface Head {
   readonly index: number;
   /** See {@link WritableCells.deletedVersion}. */
   readonly deletedVersion: number;
+  /** See {@link Cells.expiredAt}. */
+  readonly expiredAt: number;
 }
 
 /** The chunks of a snapshot. The first row is the header, and one row per entry follows. */
-export function chunks(cells: Iterable<Cell>, { count, index, deletedVersion }: Head): Iterable<Uint8Array> {
-  return joinRows(rows([count, index, SNAPSHOT_FORMAT, deletedVersion], cells, keptRow));
+export function chunks(cells: Iterable<Cell>, { count, index, deletedVersion, expiredAt }: Head): Iterable<Uint8Array> {
+  return joinRows(rows([count, index, SNAPSHOT_FORMAT, deletedVersion, expiredAt], cells, keptRow));
 }
 
 function keptRow(cell: Cell): Uint8Array {
@@ -325,13 +368,14 @@ function* rows(
 /** Reads the header of a snapshot. @throws Error if the snapshot has an unknown format. */
 export function readHead({ bytes, start, end }: RowPlace): Head {
   const head = decodeWithin(bytes, start, end);
-  const [count, index, format, recorded] = Array.isArray(head) ? (head as number[]) : [];
-  const deletedVersion = format === SNAPSHOT_FORMAT ? recorded : format === FORMER_FORMAT ? index : undefined;
-  if (count === undefined || index === undefined || deletedVersion === undefined) {
-    const expected = `expected ${FORMER_FORMAT} or ${SNAPSHOT_FORMAT}`;
+  const [count, index, format = 0, recorded, expiredAt = 0] = Array.isArray(head) ? (head as number[]) : [];
+  const deletedVersion = format === OLDEST_FORMAT ? index : recorded;
+  const isKnown = format >= OLDEST_FORMAT && format <= SNAPSHOT_FORMAT;
+  if (!isKnown || count === undefined || index === undefined || deletedVersion === undefined) {
+    const expected = `expected ${OLDEST_FORMAT} to ${SNAPSHOT_FORMAT}`;
     throw new Error(`a snapshot of the map of format ${inspect(format)}, ${expected}: its header is ${inspect(head)}`);
   }
-  return { count, index, deletedVersion };
+  return { count, index, deletedVersion, expiredAt };
 }
 
 /** Checks the key of a command or query. */
@@ -375,6 +419,19 @@ function joined(before: unknown, { key, value }: { readonly key: string; readonl
   return before + value;
 }
 
-function unknownOp(input: never, known: string): Error {
+/** The number that `increment` puts. */
+function incremented(held: unknown, { key, by }: { readonly key: string; readonly by: number }): number {
+  const before = held === undefined ? 0 : held;
+  if (!Number.isSafeInteger(by)) throw new Error(`increment: by: expected a safe integer, got ${inspect(by)}`);
+  if (!Number.isSafeInteger(before)) {
+    throw new Error(`increment: ${inspect(key)} does not hold a safe integer but ${inspect(before)}`);
+  }
+  const sum = (before as number) + by;
+  if (!Number.isSafeInteger(sum))
+    throw new Error(`increment: ${inspect(key)} would hold ${sum}, which is no safe integer`);
+  return sum;
+}
+
+function unknownOp(input: unknown, known: string): Error {
   return new Error(`op: expected ${known}, got ${inspect((input as { op?: unknown }).op)}`);
 }

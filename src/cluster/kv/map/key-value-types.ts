@@ -1,21 +1,40 @@
 /**
  * A single-key command of the key-value map. A key is a string of 1 to 1,024 bytes in UTF-8. A value is
  * anything that can be encoded, except undefined, which stands for an absent key.
+ *
+ * With `ttlMs`, the key expires that many milliseconds after the command. `put`, `set` and `cas` replace the key's
+ * deadline, so without `ttlMs` they remove it. `append` and `increment` keep it, and use `ttlMs` only if they create the key.
  */
 export type KeyValueWrite =
-  | { readonly op: "put"; readonly key: string; readonly value: unknown }
+  | { readonly op: "put"; readonly key: string; readonly value: unknown; readonly ttlMs?: number | undefined }
   /** Puts a value if the key has this version, 0 for an absent key. Without the field it always puts. */
-  | { readonly op: "set"; readonly key: string; readonly value: unknown; readonly version?: number }
+  | {
+      readonly op: "set";
+      readonly key: string;
+      readonly value: unknown;
+      readonly version?: number;
+      readonly ttlMs?: number | undefined;
+    }
   /** Reads a value through the log, as a command. A query is cheaper. */
   | { readonly op: "get"; readonly key: string }
   /** Appends to the string at the key. An absent key is set to `value`; a non-string value is an error. */
-  | { readonly op: "append"; readonly key: string; readonly value: string }
+  | { readonly op: "append"; readonly key: string; readonly value: string; readonly ttlMs?: number | undefined }
+  /** Adds to the safe integer at the key. An absent key counts as 0; any other value is an error. */
+  | { readonly op: "increment"; readonly key: string; readonly by: number; readonly ttlMs?: number | undefined }
+  /** Replaces the deadline of a key, if it has this version. Null removes the deadline. The version stays. */
+  | { readonly op: "expire"; readonly key: string; readonly ttlMs: number | null; readonly version?: number }
   | { readonly op: "delete"; readonly key: string }
   /**
    * Puts `value` if the key's value equals `expected`, compared by structure. `expected` must be given; undefined
    * stands for an absent key.
    */
-  | { readonly op: "cas"; readonly key: string; readonly expected: unknown; readonly value: unknown };
+  | {
+      readonly op: "cas";
+      readonly key: string;
+      readonly expected: unknown;
+      readonly value: unknown;
+      readonly ttlMs?: number | undefined;
+    };
 
 /**
  * Commands that are applied atomically. Each command sees the changes of those before it.
@@ -37,8 +56,11 @@ export interface VersionCheck {
   readonly version: number;
 }
 
-/** A command of the key-value map. */
-export type KeyValueCommand = KeyValueWrite | KeyValueTransaction;
+/**
+ * A command of the key-value map. A query reads no clock, and shows the keys as of the latest command. So `KvClient`
+ * proposes a `sweep`, which only lets keys expire, when it meets a deadline that has passed.
+ */
+export type KeyValueCommand = KeyValueWrite | KeyValueTransaction | { readonly op: "sweep" };
 
 interface KeyValueResults {
   /** Whether the key existed before. */
@@ -48,10 +70,15 @@ interface KeyValueResults {
   get: unknown;
   /** The new length of the string, in UTF-16 units. */
   append: number;
+  /** The new number. */
+  increment: number;
+  /** False if the key is absent, or has another version. */
+  expire: boolean;
   /** Whether the key existed before. */
   delete: boolean;
   cas: CompareAndSwapResult;
   txn: TransactionResult;
+  sweep: undefined;
 }
 
 /** The result of a `set`. */
@@ -114,13 +141,13 @@ export type KeyValueQuery =
     }
   /** The number of keys. */
   | { readonly op: "size" }
-  /** A hash of all keys, values and versions, by which the states of peers can be compared. */
+  /** A hash of all keys, values, versions and deadlines, by which the states of peers can be compared. */
   | { readonly op: "digest" };
 
 /** The keys that a `scan` reads, in the order of their UTF-16 units. */
 export interface KeyValueRange {
-  /** Only keys that begin with this string. Default: all. */
-  readonly prefix?: string | undefined;
+  /** Only keys that begin with this string. Default: all. It must not be present and undefined. */
+  readonly prefix?: string;
   /** Only this key and those after it. Default: all. */
   readonly from?: string | undefined;
   /** Only keys before this one. Default: all. */
@@ -130,14 +157,16 @@ export interface KeyValueRange {
 }
 
 /** A key with its value and version. */
-export interface KeyValueEntry {
+export interface KeyValueEntry<Value = unknown> {
   readonly key: string;
-  readonly value: unknown;
+  readonly value: Value;
   /**
    * Rises by 1 with each write, and never repeats for a key: a new entry begins above every version that a deleted key
    * has had. So it begins at 1 in a new map from which nothing was deleted.
    */
   readonly version: number;
+  /** When the key expires, in milliseconds since 1970. Missing if it has no deadline. */
+  readonly expiresAt?: number;
 }
 
 /** One page of a `scan`. */
@@ -150,11 +179,11 @@ export interface KeyValuePage {
 /** The change that one command made to one key. */
 export interface KeyValueChange {
   /**
-   * The index of the command's log entry. A transaction makes several changes with one index, at most one for each key.
+   * The index of the command's log entry. A command makes at most one change to each key, after that key's expiry.
    */
   readonly index: number;
   readonly key: string;
-  /** The new value; undefined if the key was deleted. */
+  /** The new value; undefined if the key was deleted, or has expired. */
   readonly value: unknown;
   /** The new version of the key, see {@link KeyValueEntry}; 0 if the key was deleted. */
   readonly version: number;
@@ -178,6 +207,8 @@ export interface KeyValueChanges {
    * that entry matches the query. Present only if the query had `told`.
    */
   readonly places?: readonly number[];
+  /** No key expires before this time. Missing if none has a deadline. */
+  readonly firstDeadline?: number;
 }
 
 interface KeyValueAnswers {
@@ -204,3 +235,6 @@ export const MAX_PAGE = 1_000;
 
 /** The maximum length of a string that `append` produces, in UTF-16 units. */
 export const MAX_STRING_LENGTH = 16 << 20;
+
+/** The longest `ttlMs`: about 3,000 years, so that every deadline is a valid date. */
+export const MAX_TTL_MS = 1e14;

@@ -1,10 +1,12 @@
 import { strictOptions } from "../../../base/options/option-names.ts";
+import { runningEntry } from "../../../machine/command-clock.ts";
 import { isFirstEdition } from "../../../machine/edition.ts";
 import { noteBuiltIn, noteMapClass } from "../../../machine/kinds.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import { RowFinder } from "../../../machine/rows.ts";
 import { Source } from "../../../machine/source.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../../machine/state-machine.ts";
+import { wallNow } from "../../../timers.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { emptyPut, readPut } from "./encoded-put.ts";
 import { answer, chunks, execute, needsOrder, readHead } from "./key-value-rules.ts";
@@ -16,6 +18,7 @@ import type {
   KeyValueWrite,
 } from "./key-value-types.ts";
 import { MemoryCells } from "./memory-cells.ts";
+import { slotOfText, WRITE_COUNTERS, type WriteCounters } from "./write-counters.ts";
 
 /** The names of {@link KeyValueMapOptions}. */
 export const MAP_OPTIONS = strictOptions<KeyValueMapOptions>("KeyValueMap: ", {
@@ -34,6 +37,14 @@ export interface KeyValueMapOptions {
   readonly maxHistoryBytes?: number;
 }
 
+/** What a map reads of an `ApplyContext`. Without `time` it takes that of the running command, or else the clock's. */
+export type MapContext = Pick<ApplyContext, "index"> & Partial<Pick<ApplyContext, "time">>;
+
+/** The default `time` of a {@link MapContext}, since a subclass need not pass its context on. */
+export function presentTime(): number {
+  return runningEntry()?.time ?? wallNow();
+}
+
 /**
  * The state machine that clusters run by default: a map from strings to values, each with a version. Invalid commands
  * throw, and change nothing.
@@ -48,6 +59,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
   /** The index of the last command. */
   #index = 0;
   #history: ChangeHistory;
+  #counters: WriteCounters | undefined;
 
   static {
     noteMapClass(KeyValueMap, "map");
@@ -61,26 +73,36 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     this.#history = new ChangeHistory(0, options.maxChanges, options.maxHistoryBytes);
   }
 
-  apply(command: KeyValueCommand, { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 }): KeyValueResult {
+  /** @internal */
+  [WRITE_COUNTERS](counters: WriteCounters): void {
+    this.#counters = counters;
+  }
+
+  apply(
+    command: KeyValueCommand,
+    { index, time = presentTime() }: MapContext = { index: this.#index + 1 },
+  ): KeyValueResult {
     this.#advanceTo(index);
-    return execute(this.#cells, command, index, this.#history);
+    return execute(this.#cells, command, { index, time, history: this.#history, counters: this.#counters });
   }
 
   /**
-   * Applies a put, or a set without a version, if its key is ASCII and its value is not an array, object, date or
-   * undefined. Most commands are of this kind.
+   * Applies a put, or a set without a version, if its key is ASCII, it has no `ttlMs`, and no key is due. Most commands
+   * are of this kind.
    */
   applyEncoded(
     bytes: Uint8Array,
     start: number,
     end: number,
-    { index }: Pick<ApplyContext, "index"> = { index: this.#index + 1 },
+    { index, time = presentTime() }: MapContext = { index: this.#index + 1 },
   ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
     const source = this.#source;
     const put = this.#put;
-    const { size } = this.#cells;
+    const { size, firstDeadline, expiredAt } = this.#cells;
+    if (firstDeadline <= Math.max(time, expiredAt)) return undefined;
     source.switchTo(bytes);
     if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
+    this.#counters?.addWrite(slotOfText(bytes, put.text, put.keyEnd));
     this.#advanceTo(index);
     return put.wantsVersion ? { ok: true, version: put.version } : this.#cells.size === size;
   }
@@ -102,8 +124,8 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
 
   /** Takes 10 ms for a million keys. The chunks are encoded lazily. */
   snapshot(): Iterable<Uint8Array> {
-    const { size: count, deletedVersion } = this.#cells;
-    return chunks(this.#cells.all(), { count, index: this.#index, deletedVersion });
+    const { size: count, deletedVersion, expiredAt } = this.#cells;
+    return chunks(this.#cells.all(), { count, index: this.#index, deletedVersion, expiredAt });
   }
 
   restore(source: Iterable<Uint8Array>): void {
@@ -125,6 +147,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
             ({ count, index } = head);
             cells = new MemoryCells(count);
             cells.deletedVersion = head.deletedVersion;
+            cells.expiredAt = head.expiredAt;
           } else if (cells.size < count) cells.restore(place);
           else throw new Error(`a snapshot with more entries than the ${count} that its header declares`);
         }

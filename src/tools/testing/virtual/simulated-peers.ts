@@ -34,6 +34,7 @@ import { type EventData, eventOf } from "../../../cluster/monitoring/cluster-eve
 import { LagTracker } from "../../../cluster/monitoring/lag-tracker.ts";
 import type { AppliedEntry, TraceStep } from "../../../cluster/monitoring/trace.ts";
 import { seedCommands, setCommandSecret, setCommandSeed } from "../../../machine/command-clock.ts";
+import { hasMap, kindsCreatedBy } from "../../../machine/kinds.ts";
 import type { MachineSpec } from "../../../machine/load.ts";
 import { secretOfSeed } from "../../../machine/secret.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
@@ -218,6 +219,10 @@ export class SimulatedPeers implements Backend, PeerBackend {
     const { compareResults } = this.#settings;
     const kinds = () => kindsOf(spec, createMachine());
     return { createMachine, compareResults, checksCode, kinds, warn: (warning) => this.client.warn(warning) };
+  }
+
+  hasMap(): boolean {
+    return hasMap(this.#asMachine(() => kindsCreatedBy(this.#world.tenure.release.createMachine)));
   }
 
   readonly alarmTimer = (ms: number, task: () => void) => this.time.setAlarmTimer(ms, task);

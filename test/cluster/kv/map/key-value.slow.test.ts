@@ -78,6 +78,8 @@ class Twin {
       this.versions = Object.assign(Object.create(null), versions);
       return "threw";
     }
+    if (command.op === "sweep" || command.op === "increment" || command.op === "expire")
+      throw new Error("not drawn here");
     const before = this.find(command.key);
     if (command.op === "set") {
       const version = this.versions[command.key] ?? 0;

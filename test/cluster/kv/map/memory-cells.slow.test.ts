@@ -35,7 +35,7 @@ function put(cells: MemoryCells, key: string, value: unknown): boolean {
   return readPut(source, 0, bytes.byteLength, found) && cells.put(source, found, 1, { addRow: () => {} });
 }
 
-function entriesOf(cells: Iterable<KeyValueEntry>) {
+function entriesOf(cells: Iterable<Omit<KeyValueEntry, "expiresAt">>) {
   return Array.from(cells, ({ key, value, version }) => [key, value, version]);
 }
 

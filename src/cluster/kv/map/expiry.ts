@@ -1,0 +1,114 @@
+import type { Cell, Cells, Deadline, WritableCells } from "./cells.ts";
+import { removeCell } from "./cells.ts";
+
+/*
+ * Keys with a deadline. Only the log's time decides, so all peers agree, and a clock that is set back changes nothing.
+ *
+ * A command treats the keys that are due at its time as absent. Once it has succeeded, it removes a few of them, in the
+ * order of their deadlines. If more remain, it stores its time as `expiredAt`, and queries hide what was due by then. A
+ * query reads no clock: a client that meets a deadline which has passed proposes a `sweep`, and asks again.
+ *
+ * Invariant: a key that one command has treated as absent is absent for all later commands and queries.
+ */
+
+/** A command removes this many due keys, and one more for each of its writes, so removals outpace new deadlines. */
+export const REMOVED_BY_COMMAND = 2;
+/** A `sweep` removes this many. */
+export const REMOVED_BY_SWEEP = 256;
+
+/** Enough hexadecimal digits for any safe integer. */
+const DEADLINE_DIGITS = 14;
+
+/** The key of a deadline in an index. Such keys sort by time, and then by the entry's key. */
+export function deadlineKey(expiresAt: number, key = ""): string {
+  return expiresAt.toString(16).padStart(DEADLINE_DIGITS, "0") + key;
+}
+
+/** The inverse of {@link deadlineKey}. */
+export function deadlineOf(indexed: string): Deadline {
+  return { expiresAt: Number.parseInt(indexed.slice(0, DEADLINE_DIGITS), 16), key: indexed.slice(DEADLINE_DIGITS) };
+}
+
+/** Removes up to `limit` of the keys that are due at `time`, and hides the others from queries. */
+export function removeDue(cells: Cells & Expiring, writer: WritableCells, time: number, limit: number): void {
+  const first = Iterator.from(cells.deadlines())
+    .take(limit + 1)
+    .toArray();
+  const due = first.slice(0, limit).filter(({ expiresAt }) => expiresAt <= time);
+  for (const { key } of due) removeCell(writer, key, writer.get(key)?.version ?? 0);
+  cells.firstDeadline = first[due.length]?.expiresAt ?? Number.POSITIVE_INFINITY;
+  if (cells.firstDeadline <= time) cells.expiredAt = time;
+}
+
+/** The fields of {@link Cells} that only {@link removeDue} assigns. */
+export interface Expiring {
+  firstDeadline: number;
+  expiredAt: number;
+}
+
+/** The entries as a query sees them. */
+export function visibleCells(cells: Cells): Cells {
+  const { firstDeadline } = cells;
+  if (firstDeadline === Number.POSITIVE_INFINITY) return cells;
+  const { expiredAt } = cells;
+  if (firstDeadline > expiredAt) return cells;
+  return {
+    firstDeadline,
+    expiredAt,
+    deadlines: () => cells.deadlines(),
+    get size() {
+      let size = cells.size;
+      for (const { expiresAt } of cells.deadlines()) {
+        if (expiresAt > expiredAt) break;
+        size--;
+      }
+      return size;
+    },
+    get(key) {
+      const cell = cells.get(key);
+      return isDue(cell, expiredAt) ? undefined : cell;
+    },
+    from: (from) => Iterator.from(cells.from(from)).filter((cell) => !isDue(cell, expiredAt)),
+  };
+}
+
+/** The entries as a command sees them while some may be due. Reading changes nothing, since the command may throw. */
+export class LiveCells implements WritableCells {
+  readonly #cells: WritableCells;
+  readonly #time: number;
+  /** The highest version of the due keys that the command has met. A new entry must begin above it. */
+  #dueVersion = 0;
+
+  constructor(cells: WritableCells, time: number) {
+    this.#cells = cells;
+    this.#time = time;
+  }
+
+  get deletedVersion(): number {
+    return Math.max(this.#cells.deletedVersion, this.#dueVersion);
+  }
+
+  set deletedVersion(version: number) {
+    this.#cells.deletedVersion = version;
+  }
+
+  get(key: string): Cell | undefined {
+    const cell = this.#cells.get(key);
+    if (cell === undefined || !isDue(cell, this.#time)) return cell;
+    this.#dueVersion = Math.max(this.#dueVersion, cell.version);
+    return undefined;
+  }
+
+  /** A due entry is removed first, so that watches see it expire. */
+  set(key: string, cell: Cell | undefined, isRenewal?: boolean): void {
+    const before = this.#cells.get(key);
+    if (before !== undefined && isDue(before, this.#time)) removeCell(this.#cells, key, before.version);
+    this.#cells.set(key, cell, isRenewal);
+  }
+}
+
+/** Whether the deadline of an entry has come at this time. */
+export function isDue(entry: Pick<Cell, "expiresAt"> | undefined, time: number): boolean {
+  const expiresAt = entry?.expiresAt;
+  return expiresAt !== undefined && expiresAt <= time;
+}
