@@ -4,6 +4,7 @@ import type { Bench } from "./harness/bench.ts";
 import { withRouting } from "./harness/routing.ts";
 import { latency } from "./latency.ts";
 import { limit } from "./limit.ts";
+import { mix } from "./mix.ts";
 import { nemesis } from "./nemesis.ts";
 import { reads } from "./reads.ts";
 import { recovery } from "./recovery.ts";
@@ -16,6 +17,6 @@ import { versus } from "./versus.ts";
 export const BENCHES: readonly Bench[] = [
   throughput,
   limit,
-  ...[latency, reads, sequential, failover, nemesis, recovery, start, growth].map(withRouting),
+  ...[latency, reads, mix, sequential, failover, nemesis, recovery, start, growth].map(withRouting),
   versus,
 ];

@@ -24,7 +24,7 @@ const WAYS = ["leader", "followers", "lease", "local", "mixed"] as const;
 /** In the mixed load, how many reads there are for each command. */
 const READS_PER_WRITE = 9;
 const NOTE =
-  '"reads a round": how many linearizable reads were served by one round of messages that confirms the leader. Heartbeats count as rounds too. There are no commands, except in "mixed", where one call in ten is one.';
+  'A peer answers every read, and none comes from the cache of KvClient. "reads a round": how many linearizable reads were served by one round of messages that confirms the leader. Heartbeats count as rounds too. There are no commands, except in "mixed", where one call in ten is one.';
 
 export const reads = defineBench({
   name: "reads",

@@ -20,7 +20,7 @@ const FINDERS: Readonly<Record<string, (context: BenchContext) => Promise<Rival>
   "flotilla-etcd": findFlotillaEtcd,
 };
 const NOTE =
-  "All have three members and write to this disk before they acknowledge; writes are of one key, reads are linearizable. The clients run on the same cores as the members.";
+  "All have three members and write to this disk before they acknowledge; writes are of one key, reads are linearizable and answered by the leader, never by a cache. The clients run on the same cores as the members.";
 
 /** Three durable peers, with the clients in the app's thread. */
 const FLOTILLA: Rival = {

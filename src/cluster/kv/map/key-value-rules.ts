@@ -209,11 +209,8 @@ function write(cells: WritableCells, command: KeyValueWrite, time: number): KeyV
 
 /** A session remembers this error, so its text is a part of the state. */
 function unknownWrite(command: unknown): Error {
-  const known = isSinceThirdEdition() ? "increment, expire, cas, txn or sweep" : undefined;
-  return unknownOp(
-    command,
-    known ? `put, set, get, append, delete, ${known}` : "put, set, get, append, delete, cas or txn",
-  );
+  if (!isSinceThirdEdition()) return unknownOp(command, "put, set, get, append, delete, cas or txn");
+  return unknownOp(command, "put, set, get, append, increment, expire, delete, cas, txn or sweep");
 }
 
 type WithTtl = { readonly op: string; readonly ttlMs?: number | undefined };
@@ -368,9 +365,9 @@ function* rows(
 /** Reads the header of a snapshot. @throws Error if the snapshot has an unknown format. */
 export function readHead({ bytes, start, end }: RowPlace): Head {
   const head = decodeWithin(bytes, start, end);
-  const [count, index, format = 0, recorded, expiredAt = 0] = Array.isArray(head) ? (head as number[]) : [];
+  const [count, index, format, recorded, expiredAt = 0] = Array.isArray(head) ? (head as number[]) : [];
   const deletedVersion = format === OLDEST_FORMAT ? index : recorded;
-  const isKnown = format >= OLDEST_FORMAT && format <= SNAPSHOT_FORMAT;
+  const isKnown = format !== undefined && format >= OLDEST_FORMAT && format <= SNAPSHOT_FORMAT;
   if (!isKnown || count === undefined || index === undefined || deletedVersion === undefined) {
     const expected = `expected ${OLDEST_FORMAT} to ${SNAPSHOT_FORMAT}`;
     throw new Error(`a snapshot of the map of format ${inspect(format)}, ${expected}: its header is ${inspect(head)}`);

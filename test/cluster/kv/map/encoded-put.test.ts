@@ -28,6 +28,8 @@ describe("the bytes of a put", () => {
     ["x".repeat(32), -1],
     ["x".repeat(255), new Uint8Array([1, 2])],
     ["k", "x".repeat(70_000)],
+    ["k", { user: "ada", since: new Date(1e12), seen: [new Date(1e12 + 1), undefined, 1n], roles: {} }],
+    ["k", Array.from({ length: 70_000 }, () => 1)],
   ])("show where key and value are: %s", (key, value) => {
     expect(read({ op: "put", key, value })).toEqual({ key, value });
     expect(read({ op: "set", key, value })).toEqual({ key, value });
@@ -44,8 +46,8 @@ describe("the bytes of a put", () => {
     ["a key that is no text", { op: "put", key: 5, value: "v" }],
     ["a long key", { op: "put", key: "x".repeat(256), value: "v" }],
     ["undefined", { op: "put", key: "k", value: undefined }],
-    ["a value made of others", { op: "put", key: "k", value: ["v"] }],
-    ["a date", { op: "put", key: "k", value: new Date(0) }],
+    ["a deadline", { op: "put", key: "k", value: "v", ttlMs: 1 }],
+    ["a deep value", { op: "put", key: "k", value: JSON.parse(`${"[".repeat(33)}${"]".repeat(33)}`) }],
     ["no object", "put"],
   ])("must be decoded as usual: %s", (_, command) => {
     expect(read(command)).toBeUndefined();
@@ -62,6 +64,17 @@ describe("the bytes of a put", () => {
       }
     },
   );
+
+  test("are recognized only if the decoder accepts them, whichever byte of a record is changed", () => {
+    const value = { __proto_x: [1, "é", null, undefined], at: new Date(1e12 + 1), bytes: Uint8Array.of(1), deep: { n: 0.5 } };
+    const bytes = Uint8Array.from(pack({ op: "put", key: "k", value }));
+    for (const at of bytes.keys()) {
+      for (let byte = 0; byte < 256; byte++) {
+        const other = bytes.with(at, byte);
+        if (isPut(other, 0, other.length)) expect(decode(other)).toHaveProperty("value");
+      }
+    }
+  });
 
   test("are not recognized when the key is not ASCII", () => {
     expect(read({ op: "put", key: "é", value: 5 })).toBeUndefined();

@@ -1,0 +1,122 @@
+import { describe, expect, test } from "vitest";
+import { KvClient } from "../../../src/cluster/kv/client.ts";
+import { createWriteCounters, slotOf, WriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
+import { ReadCache } from "../../../src/cluster/kv/read-cache.ts";
+import { durableKeyValueMap, type Supervisor } from "../../../src/index.ts";
+import { allFollow, PATIENT, raftError, STEADY, startCluster } from "../../actors/fixtures/cluster.ts";
+
+describe("the cache", () => {
+  function cacheWith(answer: { value: unknown; expiresAt?: number }) {
+    const map = { counters: new WriteCounters(createWriteCounters()), time: 0, applied: 9 as number | undefined };
+    const cache = new ReadCache({ counters: map.counters, wall: () => map.time, appliedIfHealthy: () => map.applied });
+    const keep = (key: string, stamp = cache.stamp(key)) =>
+      cache.keep(key, stamp, { answer: { key, version: 1, ...answer }, index: 5 });
+    return { map, cache, keep };
+  }
+
+  test("forgets an answer that a write may have overtaken, and has none while the cluster is not healthy", () => {
+    const { map, cache, keep } = cacheWith({ value: 1 });
+    const stamp = cache.stamp("k");
+    map.counters.addWrite(slotOf("k"));
+    keep("k", stamp);
+    expect(cache.find("k")).toBeUndefined();
+    keep("k");
+    expect(cache.find("k")).toEqual({ answer: { key: "k", value: 1, version: 1 }, index: 9 });
+    map.applied = undefined;
+    expect(cache.find("k")).toBeUndefined();
+  });
+
+  test("ends an entry at its deadline, and when a command has hidden keys that were due", () => {
+    const { map, cache, keep } = cacheWith({ value: 1, expiresAt: 100 });
+    keep("k");
+    const isHitAt = (time: number) => Object.assign(map, { time }) && cache.find("k") !== undefined;
+    expect([isHitAt(99), isHitAt(100)]).toEqual([true, false]);
+    map.counters.addExpiry();
+    expect(isHitAt(0)).toBe(false);
+  });
+
+  test("is bounded", () => {
+    const { cache, keep } = cacheWith({ value: "x".repeat(10_000) });
+    const keys = Array.from({ length: 4_000 }, (_, at) => `k${at}`);
+    for (const key of keys) keep(key);
+    expect(keys.filter((key) => cache.find(key)).length).toBeLessThan(2_000);
+  });
+});
+
+/** How many queries a call sends. */
+async function queriesOf(supervisor: Supervisor, call: () => Promise<unknown>): Promise<number> {
+  const count = async () => {
+    const metric = (await supervisor.metrics()).find(({ name }) => name === "flotilla_queries_total");
+    return metric?.kind === "counter" ? metric.values.reduce((sum, { value }) => sum + value, 0) : Number.NaN;
+  };
+  const before = await count();
+  await call();
+  return (await count()) - before;
+}
+
+test.each([
+  ["in memory", undefined],
+  ["durable", durableKeyValueMap],
+])("all clients of the map %s share its hits, until the key changes or a fault is in force", async (_, machine) => {
+  const supervisor = await startCluster({ machine, durability: "process", ...STEADY });
+  const leader = await allFollow(supervisor);
+  const [kv, other] = [new KvClient(supervisor), new KvClient(supervisor)];
+  const get = (key = "k", options = {}) => other.get<{ list: number[] }>(key, { ...PATIENT, ...options });
+  // A follower that applies a write late adds to its counter once more.
+  const untilHit = (key = "k") => expect.poll(() => queriesOf(supervisor, () => get(key))).toBe(0);
+  await kv.put("k", { list: [1] }, PATIENT);
+  await untilHit();
+  (await get())?.value.list.push(2);
+  expect((await get())?.value).toEqual({ list: [1] });
+
+  await kv.put("elsewhere", 1, PATIENT);
+  await expect.poll(() => get().then(() => other.lastSeen)).toBeGreaterThanOrEqual(kv.lastSeen);
+  const writes = [
+    () => kv.put("k", "text", PATIENT),
+    () => kv.expire("k", 3_600_000, PATIENT),
+    () => kv.txn([{ op: "append", key: "k", value: "!" }], PATIENT),
+    () => kv.delete("k", PATIENT),
+    () => kv.increment("k", 1, PATIENT),
+  ];
+  for (const write of writes) {
+    await untilHit();
+    await write();
+    expect(await get()).toEqual(await supervisor.query({ op: "entry", key: "k" }, PATIENT));
+  }
+
+  const follower = supervisor.peers.find((peer) => peer !== leader) ?? leader;
+  const faults = [
+    [() => supervisor.faults.link(leader, follower, { delayMs: 1 }), () => supervisor.faults.heal()],
+    [() => supervisor.faults.client("nobody", []), () => supervisor.faults.heal()],
+    [() => supervisor.faults.disk(follower, { delayMs: 1 }), () => supervisor.faults.disk(follower, {})],
+    [() => follower.pause(), () => follower.resume()],
+  ] as const;
+  for (const [inject, end] of faults) {
+    await untilHit();
+    await inject();
+    expect(await queriesOf(supervisor, get)).toBe(1);
+    await end();
+  }
+  await untilHit();
+  for (const options of [{ minIndex: 1 }, { via: [leader] }]) {
+    expect(await queriesOf(supervisor, () => get("k", options))).toBe(1);
+  }
+
+  // A loop that polls lets the write through.
+  const written = kv.put("k", "last", PATIENT);
+  while ((await other.get("k", PATIENT))?.value !== "last");
+  await written;
+  await untilHit();
+  await supervisor.stop();
+  expect((await raftError(get())).code).toBe("ERR_STOPPED");
+});
+
+test("a client on threads refuses a machine that is no map, and caches no answer of a subclass", async () => {
+  const fixture = (name: string) => new URL(`../../actors/fixtures/${name}.ts`, import.meta.url);
+  const own = await startCluster({ peers: 1, machine: fixture("diverging") });
+  expect(() => new KvClient(own)).toThrow(expect.objectContaining({ code: "ERR_INVALID_OPTION" }));
+  const subclass = await startCluster({ peers: 1, machine: fixture("reporting-map") });
+  const kv = new KvClient(subclass);
+  await kv.get("k", PATIENT);
+  expect(await queriesOf(subclass, () => kv.get("k", PATIENT))).toBe(1);
+});
