@@ -374,15 +374,12 @@ export class OwnPeers implements Backend, PeerBackend {
   #appliedIfHealthy(): number | undefined {
     const { leader, isSuspended } = this.client.proposer;
     if (leader === undefined || isSuspended || this.#isRemoved(leader) || !this.ownsDirectory) return undefined;
-    if (this.#clientFaults.hasClientFaults || this.wallOffsetMs() !== 0) return undefined;
+    if (this.links.hasFault || this.#clientFaults.hasClientFaults || this.wallOffsetMs() !== 0) return undefined;
     for (const { id, position } of this.#roster) {
       const isAbsent = this.#statusTable.stateOf(id) !== "up" && this.configuration.voters.includes(id);
       if (isAbsent || this.#diskFaults.has(position)) return undefined;
-      for (const other of this.#roster)
-        if (this.links.fault(this.links.link(id, other.id)) !== "none") return undefined;
     }
-    const { role, lastApplied } = this.#statusTable.status(leader);
-    return role === "leader" ? lastApplied : undefined;
+    return this.#statusTable.lastAppliedOf(leader);
   }
 
   wallOffsetMs(): number {

@@ -63,6 +63,7 @@ const NO_REPORT: PeerFields = {
   logBytes: 0,
   incarnation: 0,
 };
+const LAST_APPLIED = 5;
 const FIELD_COUNT = Object.keys(NO_REPORT).length;
 
 /**
@@ -136,7 +137,7 @@ export class StatusTable {
     this.#write(offset + 2, this.#toNumber(report.votedFor));
     this.#write(offset + 3, this.#toNumber(report.leader));
     this.#write(offset + 4, report.commitIndex);
-    this.#write(offset + 5, report.lastApplied);
+    this.#write(offset + LAST_APPLIED, report.lastApplied);
     this.#write(offset + 6, report.firstIndex);
     this.#write(offset + 7, report.lastIndex);
     this.#write(offset + 8, report.snapshotIndex);
@@ -180,6 +181,16 @@ export class StatusTable {
     return STATES[Atomics.load(this.#words, 2 * this.#block(peer))] ?? "down";
   }
 
+  /** The `lastApplied` of {@link status}, at a fifth of the cost. */
+  lastAppliedOf(peer: PeerId): number {
+    const block = this.#block(peer);
+    for (;;) {
+      const version = Atomics.load(this.#words, 2 * block + VERSION_WORD);
+      const lastApplied = this.#load(bufferAt(block, version) + LAST_APPLIED);
+      if (Atomics.load(this.#words, 2 * block + VERSION_WORD) === version) return lastApplied;
+    }
+  }
+
   /** Whether the voters other than `without` are enough to elect a leader, and none of them is the leader yet. */
   isElecting(without: PeerId): boolean {
     const voters = this.#roster.map(({ id }) => this.status(id)).filter(({ isLearner }) => !isLearner);
@@ -198,7 +209,7 @@ export class StatusTable {
         votedFor: this.#toPeer(this.#load(offset + 2)),
         leader: this.#toPeer(this.#load(offset + 3)),
         commitIndex: this.#load(offset + 4),
-        lastApplied: this.#load(offset + 5),
+        lastApplied: this.#load(offset + LAST_APPLIED),
         firstIndex: this.#load(offset + 6),
         lastIndex: this.#load(offset + 7),
         snapshotIndex: this.#load(offset + 8),

@@ -25,6 +25,8 @@ const COUNTERS = 32;
 const FAULT = 14;
 const LOST = 15;
 const RELAYED = 16;
+/** The word after the links' receivers: 1 while any link has a fault. */
+const ANY_FAULT = POSITIONS * POSITIONS;
 
 /**
  * The effect of the injected faults on a link: none; some messages are lost, delayed or duplicated; or all are lost.
@@ -62,7 +64,7 @@ export interface Endpoint {
 /** Allocates the memory for this many peers, with all links closed. */
 export function createLinks(peers: number): LinkMemory {
   const links = POSITIONS * POSITIONS;
-  const receivers = new SharedArrayBuffer(links * Int32Array.BYTES_PER_ELEMENT);
+  const receivers = new SharedArrayBuffer((links + 1) * Int32Array.BYTES_PER_ELEMENT);
   const counters = new SharedArrayBuffer(links * COUNTERS * BigInt64Array.BYTES_PER_ELEMENT);
   return withRingsFor({ receivers, counters, rings: [] }, peers);
 }
@@ -140,6 +142,16 @@ export class LinkTable {
 
   countBytes(link: number, bytes: number): void {
     Atomics.add(this.#counters, link * COUNTERS, BigInt(bytes));
+  }
+
+  /** Whether any link has a fault. */
+  get hasFault(): boolean {
+    return Atomics.load(this.#receivers, ANY_FAULT) === 1;
+  }
+
+  /** Only the supervisor's thread assigns it. */
+  set hasFault(hasFault: boolean) {
+    Atomics.store(this.#receivers, ANY_FAULT, Number(hasFault));
   }
 
   /** Records a link's fault. Only the supervisor's thread calls this and the next two methods. */

@@ -1,10 +1,10 @@
 import { fitted } from "../../base/system/memory-limit.ts";
-import { decode, packTransient } from "../../machine/codec.ts";
 import { setImmediate } from "../../timers.ts";
 import type { LocalMap } from "../client/session-options.ts";
 import { entryWith } from "./map/cells.ts";
+import { sizeOf } from "./map/change-history.ts";
 import type { KeyValueEntry } from "./map/key-value-types.ts";
-import { SLOTS, slotOf } from "./map/write-counters.ts";
+import { SLOTS, sharedHashOf, slotOf } from "./map/write-counters.ts";
 
 /*
  * Answers a linearizable `get` of an unchanged key in the app's thread. It needs no lease, since all peers are threads of
@@ -28,12 +28,14 @@ const MAX_BYTES = fitted(32 << 20);
 const MAX_ENTRY_BYTES = MAX_BYTES / 256;
 /** The memory of an entry beside its key and value. */
 const ENTRY_BYTES = 192;
+/** A string takes up to twice its length, and an object about that multiple of its encoding. */
+const EXPANSION = 2;
 /** After this many hits the event loop must run, or a loop that polls would starve the write that it waits for. */
 const HITS_PER_TURN = 1_024;
 
 /** The counters as they were before a query was sent. */
 export interface Stamp {
-  readonly slot: number;
+  readonly hash: number;
   readonly writes: number;
   readonly expiries: number;
 }
@@ -52,7 +54,7 @@ interface Kept {
   /** 0 for an absent key. */
   readonly version: number;
   readonly expiresAt: number | undefined;
-  /** An object is kept encoded, since each caller needs its own copy. */
+  /** No caller gets this object itself. */
   readonly value: unknown;
   readonly bytes: number;
 }
@@ -68,6 +70,8 @@ export function readCacheOf(map: LocalMap): ReadCache {
 export class ReadCache {
   readonly #map: LocalMap;
   readonly #kept = new Array<Kept | undefined>(SLOTS).fill(undefined);
+  /** For each slot, the hash of the last key that was answered. A miss thus touches no object. */
+  readonly #hashes = new Int32Array(SLOTS);
   #bytes = 0;
   #hits = 0;
   #turn: Promise<void> | undefined;
@@ -81,47 +85,46 @@ export class ReadCache {
     return this.#turn;
   }
 
-  /** @returns undefined unless a kept answer is still linearizable. */
-  find(key: string): Read | undefined {
+  /**
+   * @returns the kept answer if that is still linearizable. Otherwise the stamp for `keep`, which must precede the query.
+   */
+  find(key: string): Read | Stamp {
     const { counters } = this.#map;
-    const slot = slotOf(key);
-    const kept = this.#kept[slot];
-    if (kept?.key !== key) return undefined;
-    const applied = this.#map.appliedIfHealthy();
-    if (applied === undefined || counters.writesIn(slot) !== kept.writes || !counters.areComplete) return undefined;
-    const { version, expiresAt, value } = kept;
-    if (expiresAt !== undefined && (counters.expiries !== kept.expiries || expiresAt <= this.#map.wall()))
-      return undefined;
+    const hash = sharedHashOf(key);
+    const slot = slotOf(hash);
+    const kept = this.#hashes[slot] === hash ? this.#kept[slot] : undefined;
+    const applied = kept?.key === key ? this.#map.appliedIfHealthy() : undefined;
+    const stamp = { hash, writes: counters.writesTo(hash), expiries: counters.expiries };
+    if (kept === undefined || applied === undefined || !this.#isValid(kept, stamp)) return stamp;
     if (++this.#hits % HITS_PER_TURN === 0) this.#awaitTurn();
-    const copy = value instanceof Uint8Array ? decode(value) : value;
+    const { value, version, expiresAt, index } = kept;
     return {
-      answer: version === 0 ? undefined : entryWith(key, copy, version, expiresAt),
-      index: Math.max(applied, kept.index),
+      answer: version === 0 ? undefined : entryWith(key, copyOf(value), version, expiresAt),
+      index: Math.max(applied, index),
     };
   }
 
-  /** Call it before the query is sent. */
-  stamp(key: string): Stamp {
-    const { counters } = this.#map;
-    const slot = slotOf(key);
-    return { slot, writes: counters.writesIn(slot), expiries: counters.expiries };
+  #isValid({ writes, expiries, expiresAt }: Kept, now: Stamp): boolean {
+    if (writes !== now.writes || !this.#map.counters.areComplete) return false;
+    return expiresAt === undefined || (expiries === now.expiries && expiresAt > this.#map.wall());
   }
 
   /** Keeps the answer of a linearizable query. Call it before the app gets the answer, which it may modify. */
-  keep(key: string, { slot, writes, expiries }: Stamp, { answer, index }: Read): void {
-    if (!this.#map.counters.areComplete) return;
-    const { value: given, version = 0, expiresAt } = answer ?? {};
-    const encoded = typeof given === "object" ? packTransient(given) : undefined;
-    const valueBytes = encoded?.byteLength ?? (typeof given === "string" ? 2 * given.length : 0);
-    const bytes = ENTRY_BYTES + 2 * key.length + valueBytes;
+  keep(key: string, { hash, writes, expiries }: Stamp, { answer, index }: Read): void {
+    const slot = slotOf(hash);
+    const isRepeated = this.#hashes[slot] === hash;
+    this.#hashes[slot] = hash;
+    // Most absent keys are never read again, as are guessed tokens. Keeping them costs a third of the rate of such reads.
+    if ((answer === undefined && !isRepeated) || !this.#map.counters.areComplete) return;
+    const { value, version = 0, expiresAt } = answer ?? {};
+    const bytes = ENTRY_BYTES + EXPANSION * (key.length + sizeOf(value));
     if (bytes > MAX_ENTRY_BYTES) return;
     this.#bytes += bytes - (this.#kept[slot]?.bytes ?? 0);
     if (this.#bytes > MAX_BYTES) {
       this.#kept.fill(undefined);
       this.#bytes = bytes;
     }
-    const value = encoded === undefined ? given : new Uint8Array(encoded);
-    this.#kept[slot] = { key, writes, expiries, index, version, expiresAt, value, bytes };
+    this.#kept[slot] = { key, writes, expiries, index, version, expiresAt, value: copyOf(value), bytes };
   }
 
   #awaitTurn(): void {
@@ -132,4 +135,14 @@ export class ReadCache {
       }),
     );
   }
+}
+
+/** Copies a value as the decoder has made it. Unlike `structuredClone` and the decoder, this shares its strings. */
+function copyOf(value: unknown): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOf);
+  if (Object.getPrototypeOf(value) !== Object.prototype) return structuredClone(value);
+  const copy: Record<string, unknown> = { ...value };
+  for (const name of Object.keys(copy)) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
+  return copy;
 }

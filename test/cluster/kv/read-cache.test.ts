@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
-import { createWriteCounters, slotOf, WriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
-import { ReadCache } from "../../../src/cluster/kv/read-cache.ts";
+import { createWriteCounters, sharedHashOf, WriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
+import { ReadCache, type Stamp } from "../../../src/cluster/kv/read-cache.ts";
 import { durableKeyValueMap, type Supervisor } from "../../../src/index.ts";
 import { allFollow, PATIENT, raftError, STEADY, startCluster } from "../../actors/fixtures/cluster.ts";
 
@@ -9,37 +9,37 @@ describe("the cache", () => {
   function cacheWith(answer: { value: unknown; expiresAt?: number }) {
     const map = { counters: new WriteCounters(createWriteCounters()), time: 0, applied: 9 as number | undefined };
     const cache = new ReadCache({ counters: map.counters, wall: () => map.time, appliedIfHealthy: () => map.applied });
-    const keep = (key: string, stamp = cache.stamp(key)) =>
+    const keep = (key: string, stamp = cache.find(key) as Stamp) =>
       cache.keep(key, stamp, { answer: { key, version: 1, ...answer }, index: 5 });
-    return { map, cache, keep };
+    return { map, cache, keep, isHit: (key: string) => "answer" in cache.find(key) };
   }
 
   test("forgets an answer that a write may have overtaken, and has none while the cluster is not healthy", () => {
-    const { map, cache, keep } = cacheWith({ value: 1 });
-    const stamp = cache.stamp("k");
-    map.counters.addWrite(slotOf("k"));
+    const { map, cache, keep, isHit } = cacheWith({ value: 1 });
+    const stamp = cache.find("k") as Stamp;
+    map.counters.addWrite(sharedHashOf("k"));
     keep("k", stamp);
-    expect(cache.find("k")).toBeUndefined();
+    expect(isHit("k")).toBe(false);
     keep("k");
     expect(cache.find("k")).toEqual({ answer: { key: "k", value: 1, version: 1 }, index: 9 });
     map.applied = undefined;
-    expect(cache.find("k")).toBeUndefined();
+    expect(isHit("k")).toBe(false);
   });
 
   test("ends an entry at its deadline, and when a command has hidden keys that were due", () => {
-    const { map, cache, keep } = cacheWith({ value: 1, expiresAt: 100 });
+    const { map, keep, isHit } = cacheWith({ value: 1, expiresAt: 100 });
     keep("k");
-    const isHitAt = (time: number) => Object.assign(map, { time }) && cache.find("k") !== undefined;
+    const isHitAt = (time: number) => Object.assign(map, { time }) && isHit("k");
     expect([isHitAt(99), isHitAt(100)]).toEqual([true, false]);
     map.counters.addExpiry();
     expect(isHitAt(0)).toBe(false);
   });
 
   test("is bounded", () => {
-    const { cache, keep } = cacheWith({ value: "x".repeat(10_000) });
+    const { keep, isHit } = cacheWith({ value: "x".repeat(10_000) });
     const keys = Array.from({ length: 4_000 }, (_, at) => `k${at}`);
     for (const key of keys) keep(key);
-    expect(keys.filter((key) => cache.find(key)).length).toBeLessThan(2_000);
+    expect(keys.filter(isHit).length).toBeLessThan(2_000);
   });
 });
 

@@ -28,7 +28,7 @@ import {
 } from "./key-value-types.ts";
 import { ReturnedValues } from "./returned-values.ts";
 import { StagedCells } from "./staged-cells.ts";
-import { slotOf, type WriteCounters } from "./write-counters.ts";
+import { sharedHashOf, type WriteCounters } from "./write-counters.ts";
 
 /*
  * The commands and queries of the key-value map, for maps in memory and durable ones. Invalid commands and queries
@@ -105,7 +105,7 @@ class TrackedCells implements WritableCells {
     const { index, history, counters } = this.#execution;
     this.#cells.set(key, cell);
     this.writes++;
-    counters?.addWrite(slotOf(key));
+    counters?.addWrite(sharedHashOf(key));
     if (!isRenewal) history.add(index, cell ?? { key, value: undefined, version: 0 });
   }
 }

@@ -18,7 +18,7 @@ import type {
   KeyValueWrite,
 } from "./key-value-types.ts";
 import { MemoryCells } from "./memory-cells.ts";
-import { slotOfText, WRITE_COUNTERS, type WriteCounters } from "./write-counters.ts";
+import { sharedHashOfText, WRITE_COUNTERS, type WriteCounters } from "./write-counters.ts";
 
 /** The names of {@link KeyValueMapOptions}. */
 export const MAP_OPTIONS = strictOptions<KeyValueMapOptions>("KeyValueMap: ", {
@@ -102,7 +102,7 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     if (firstDeadline <= Math.max(time, expiredAt)) return undefined;
     source.switchTo(bytes);
     if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
-    this.#counters?.addWrite(slotOfText(bytes, put.text, put.keyEnd));
+    this.#counters?.addWrite(sharedHashOfText(bytes, put.text, put.keyEnd));
     this.#advanceTo(index);
     return put.wantsVersion ? { ok: true, version: put.version } : this.#cells.size === size;
   }

@@ -26,17 +26,22 @@ export function createWriteCounters(): SharedArrayBuffer {
   return new SharedArrayBuffer((IS_UNCOUNTED + 1) * Int32Array.BYTES_PER_ELEMENT);
 }
 
-/** The counter of a key. */
-export function slotOf(key: string): number {
+/** The hash of a key, which is the same in every thread. */
+export function sharedHashOf(key: string): number {
   let hash = OFFSET;
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), PRIME);
-  return (hash ^ (hash >>> 16)) & (SLOTS - 1);
+  return hash;
 }
 
-/** {@link slotOf} for an ASCII key in `bytes` from `start` to `end`. */
-export function slotOfText(bytes: Uint8Array, start: number, end: number): number {
+/** {@link sharedHashOf} for an ASCII key in `bytes` from `start` to `end`. */
+export function sharedHashOfText(bytes: Uint8Array, start: number, end: number): number {
   let hash = OFFSET;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), PRIME);
+  return hash;
+}
+
+/** The counter of the keys with this hash. */
+export function slotOf(hash: number): number {
   return (hash ^ (hash >>> 16)) & (SLOTS - 1);
 }
 
@@ -48,12 +53,12 @@ export class WriteCounters {
     this.#words = new Int32Array(buffer);
   }
 
-  writesIn(slot: number): number {
-    return Atomics.load(this.#words, slot);
+  writesTo(hash: number): number {
+    return Atomics.load(this.#words, slotOf(hash));
   }
 
-  addWrite(slot: number): void {
-    Atomics.add(this.#words, slot, 1);
+  addWrite(hash: number): void {
+    Atomics.add(this.#words, slotOf(hash), 1);
   }
 
   get expiries(): number {
