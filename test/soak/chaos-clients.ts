@@ -181,6 +181,10 @@ export function inSession(client: KvClient): Perform {
         return client.delete(key, { timeoutMs });
       case "cas":
         return client.cas(key, input.expected, input.value, { timeoutMs });
+      case "increment":
+        return client.increment(key, input.by, { ttlMs: input.ttlMs, timeoutMs });
+      case "expire":
+        return client.expire(key, input.ttlMs, { timeoutMs });
     }
   };
 }

@@ -86,7 +86,7 @@ export function formatHistory(history: Iterable<KeyValueOperation>): string {
 function toFields({ client, input, output, call, return: end, outcome }: KeyValueOperation): Fields {
   const { key } = input;
   const outputs = outcome === "ok" ? outputFields(input, output) : {};
-  const times = { call, return: end, outcome };
+  const times = { ...("ttlMs" in input && { ttlMs: input.ttlMs }), call, return: end, outcome };
   switch (input.op) {
     case "get":
     case "delete":
@@ -96,6 +96,10 @@ function toFields({ client, input, output, call, return: end, outcome }: KeyValu
     case "put":
     case "append":
       return { client, op: input.op, key, value: input.value, ...outputs, ...times };
+    case "increment":
+      return { client, op: input.op, key, value: input.by, ...outputs, ...times };
+    case "expire":
+      return { client, op: input.op, key, version: input.version, ...outputs, ...times };
     case "set":
       return { client, op: "set", key, version: input.version, value: input.value, ...outputs, ...times };
     case "cas": {
@@ -112,6 +116,10 @@ function outputFields({ op }: KeyValueInput, output: unknown): Fields {
   switch (op) {
     case "get":
       return { output: output ?? null };
+    case "increment":
+      return { output };
+    case "expire":
+      return { applied: output };
     case "entry": {
       const { value = null, version = 0 } = (output ?? {}) as { value?: unknown; version?: number };
       return { output: value, version };

@@ -1,8 +1,10 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { createWriteCounters, sharedHashOf, WriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
 import { ReadCache, type Stamp } from "../../../src/cluster/kv/read-cache.ts";
 import { durableKeyValueMap, type Supervisor } from "../../../src/index.ts";
+import { checkLinearizable, History, type KeyValueInput, keyValueModel } from "../../../src/tools/testing/index.ts";
+import { inSession } from "../../soak/chaos-clients.ts";
 import { allFollow, PATIENT, raftError, STEADY, startCluster } from "../../actors/fixtures/cluster.ts";
 
 describe("the cache", () => {
@@ -109,6 +111,34 @@ test.each([
   await untilHit();
   await supervisor.stop();
   expect((await raftError(get())).code).toBe("ERR_STOPPED");
+});
+
+test.each([
+  ["ok", "as it is"],
+  ["illegal", "if writes do not add to their counter"],
+])("a history of mostly cached reads around a crash is %s %s", async (verdict) => {
+  if (verdict === "illegal") {
+    const planted = vi.spyOn(WriteCounters.prototype, "writesTo").mockReturnValue(0);
+    onTestFinished(() => planted.mockRestore());
+  }
+  const supervisor = await startCluster({ durability: "process" });
+  const history = new History<KeyValueInput, unknown>();
+  const inputs: KeyValueInput[] = [
+    { op: "increment", key: "n", by: 1, ttlMs: 20 },
+    { op: "append", key: "t", value: "x" },
+    ...["n", "t", "n", "t", "n", "t"].map((key) => ({ op: "get", key }) as const),
+  ];
+  const run = async (client: number) => {
+    const perform = inSession(new KvClient(supervisor));
+    for (let turn = client; turn < 200; turn++) {
+      const input = inputs[turn % inputs.length] as KeyValueInput;
+      await history.record(client, input, () => perform(input, PATIENT.timeoutMs, {}));
+    }
+  };
+  await allFollow(supervisor);
+  await Promise.all([0, 1, 2].map(run));
+  await Promise.all([(await supervisor.leader(PATIENT)).crash(), ...[0, 1, 2].map(run)]);
+  expect((await checkLinearizable(history, keyValueModel, { threads: 0 })).verdict).toBe(verdict);
 });
 
 test("a client on threads refuses a machine that is no map, and caches no answer of a subclass", async () => {

@@ -68,6 +68,7 @@ export function generateHistory(workload: Workload): Operation<KeyValueInput, un
     if (op === "get" || op === "entry" || op === "delete") return { op, key };
     const value = `${(values++).toString(36)}.`;
     if (op === "set") return { op, key, value, version: Math.max(0, versionOf(key) - (random() < 0.7 ? 0 : 1)) };
+    if (op === "increment" || op === "expire") throw new Error(`${op} is not drawn`);
     if (op !== "cas") return { op, key, value };
     const expected = random() < 0.7 ? map.query({ op: "get", key }) : `${below(values).toString(36)}.`;
     return { op, key, expected, value };

@@ -6,9 +6,9 @@ import type { ExactTime, LocatedCall } from "./operation.ts";
 
 /** The fields of a call. */
 export type CallField =
-  "client" | "op" | "key" | "value" | "version" | "expected" | "applied" | "output" | "call" | "return" | "outcome";
+  "client" | "op" | "key" | "value" | "version" | "expected" | "ttlMs" | "applied" | "output" | "call" | "return" | "outcome";
 
-const OPS = "put, get, append, delete, cas or set";
+const OPS = "put, get, append, increment, expire, delete, cas or set";
 const VERSION = "a whole number, 0 for an absent key";
 /** The outcomes by name. Jepsen's names are accepted, too. */
 const OUTCOMES: Readonly<Record<string, OperationOutcome>> = {
@@ -66,19 +66,25 @@ class CallReader {
       case "delete":
         return { op, key };
       case "put":
-        return { op, key, value: this.#value() };
+        return { op, key, value: this.#value(), ...this.#ttl() };
       case "append": {
         const value = this.#value();
-        if (typeof value === "string") return { op, key, value };
+        if (typeof value === "string") return { op, key, value, ...this.#ttl() };
         throw this.#wrong("value", "a string to append");
       }
       case "set": {
         const value = this.#value();
-        if (this.#optional("version") === undefined) return { op, key, value };
-        return { op, key, value, version: this.#version("version") };
+        if (this.#optional("version") === undefined) return { op, key, value, ...this.#ttl() };
+        return { op, key, value, version: this.#version("version"), ...this.#ttl() };
+      }
+      case "increment":
+        return { op, key, by: this.#integer("value"), ...this.#ttl() };
+      case "expire": {
+        const expiry = { op, key, ttlMs: null, ...this.#ttl() };
+        return this.#optional("version") === undefined ? expiry : { ...expiry, version: this.#version("version") };
       }
       case "cas":
-        return { op, key, expected: this.#field("expected") ?? undefined, value: this.#value() };
+        return { op, key, expected: this.#field("expected") ?? undefined, value: this.#value(), ...this.#ttl() };
       default:
         throw this.#wrong("op", OPS);
     }
@@ -90,11 +96,26 @@ class CallReader {
     return value;
   }
 
+  #ttl(): { readonly ttlMs: number } | undefined {
+    const ttlMs = this.#optional("ttlMs");
+    if (ttlMs === undefined) return undefined;
+    if (typeof ttlMs === "number" && ttlMs > 0) return { ttlMs };
+    throw this.#wrong("ttlMs", "milliseconds above 0");
+  }
+
+  #integer(name: "value" | "output"): number {
+    const integer = this.#field(name);
+    if (Number.isSafeInteger(integer)) return integer as number;
+    throw this.#wrong(name, "a safe integer");
+  }
+
   #output({ op }: KeyValueInput): unknown {
     if (op === "get") return this.#field("output");
-    if (op !== "cas" && op !== "set") return undefined;
+    if (op === "increment") return this.#integer("output");
+    if (op !== "cas" && op !== "set" && op !== "expire") return undefined;
     const applied = this.#field("applied");
     if (typeof applied !== "boolean") throw this.#wrong("applied", "true or false");
+    if (op === "expire") return applied;
     const output = this.#fields["output"];
     if (op === "set") return output === undefined ? { ok: applied } : { ok: applied, version: this.#version("output") };
     return applied || output === undefined ? { swapped: applied } : { swapped: applied, value: output };

@@ -13,6 +13,10 @@ export interface KeyState {
   readonly except?: readonly number[];
   /** For an absent key: a version that it has reached before. Default 0. */
   readonly deleted?: number;
+  /** Present if the key may expire; see expiring-key.ts. */
+  readonly hasDeadline?: true;
+  /** The other states that the key may have instead. Default: none. */
+  readonly or?: readonly KeyState[];
 }
 
 export const ABSENT: KeyState = { version: 0, value: null };
@@ -36,7 +40,7 @@ export function afterDelete(state: KeyState, cap: number): KeyState {
 export function withVersion(state: KeyState, version: number): KeyState | undefined {
   const { value, orHigher, except } = state;
   if (!orHigher) return version === state.version ? state : undefined;
-  return version >= state.version && !except?.includes(version) ? { version, value } : undefined;
+  return version >= state.version && !except?.includes(version) ? { version, value, ...deadlineOf(state) } : undefined;
 }
 
 /** The state, given that it does not have this version. Undefined if it must have it. */
@@ -44,7 +48,11 @@ export function withoutVersion(state: KeyState, version: number, cap: number): K
   if (withVersion(state, version) === undefined) return state;
   if (!state.orHigher) return undefined;
   const except = [...(state.except ?? []), version].sort((one, other) => one - other);
-  return atLeast(state.value, state.version, except, cap);
+  return { ...atLeast(state.value, state.version, except, cap), ...deadlineOf(state) };
+}
+
+function deadlineOf({ hasDeadline }: KeyState): Pick<KeyState, "hasDeadline"> | undefined {
+  return hasDeadline && { hasDeadline };
 }
 
 /** A string that is equal for states that allow the same versions. */

@@ -2,6 +2,7 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { KeyValueWrite } from "../../../cluster/kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
+import { stepPossible, withDeadline } from "./expiring-key.ts";
 import {
   ABSENT,
   afterDelete,
@@ -25,6 +26,8 @@ export type KeyValueInput = KeyValueWrite | { readonly op: "entry"; readonly key
  * - `entry`: an object with `value` and `version`; null or undefined if the key is absent.
  * - `cas`: an object with the boolean `swapped`. If that is false, it may also have the `value` that was found instead.
  * - `set`: an object with the boolean `ok`, and optionally the key's `version` afterwards.
+ * - `increment`: the sum.
+ * - `expire`: whether it took effect.
  * - `put`, `append`, `delete`: the model ignores the output.
  */
 export type KeyValueOutput = unknown;
@@ -38,11 +41,13 @@ type Operation = ModelOperation<KeyValueInput, KeyValueOutput>;
  * As in the map, an `append` to an absent key creates it, and an `append` to anything but a string fails. A `set` whose
  * version differs from the key's changes nothing. Each write raises the version by 1. A new entry may begin at any
  * version above those that its key has had.
+ *
+ * A key with a deadline may expire at any moment, and then stays absent. The model does not check when that happens.
  */
 export const keyValueModel: Model<KeyState, KeyValueInput, KeyValueOutput> = {
   name: "key-value",
   init: () => ABSENT,
-  step: (cell, input, output) => stepCell(cell, input, output, Number.POSITIVE_INFINITY),
+  step: (cell, input, output) => stepKey(cell, input, output, Number.POSITIVE_INFINITY),
   partition: ({ key }) => key,
   stateKey: cellKey,
   describe: describeKeyValue,
@@ -58,7 +63,8 @@ export function beginningWith<State, Input, Output>(model: Model<State, Input, O
 }
 
 function cellKey(cell: KeyState): string {
-  const { value } = cell;
+  const { value, hasDeadline, or } = cell;
+  if (hasDeadline || or) return JSON.stringify([versionsKey(cell), valueKey(value), hasDeadline, or?.map(cellKey)]);
   if (value instanceof Prefix) return `${versionsKey(cell)} prefix ${value.key}`;
   return `${versionsKey(cell)} ${value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value)}`;
 }
@@ -111,6 +117,16 @@ function written(value: unknown): unknown {
   throw new RaftError("ERR_INVALID_HISTORY", "expected a value to write, got null, which stands for an absent key");
 }
 
+/** {@link stepCell} for a key that may have a deadline. */
+function stepKey(state: KeyState, input: KeyValueInput, output: OrUnknown<KeyValueOutput>, cap: number): KeyState | undefined {
+  return stepPossible(state, (cell) => stepCell(cell, input, output, cap), cellKey, cap);
+}
+
+/** Whether an operation gives its key a deadline, if it sets one at all. */
+function hasTtl(input: KeyValueInput): boolean {
+  return "ttlMs" in input && typeof input.ttlMs === "number";
+}
+
 /**
  * The state of a key after an operation; undefined if the operation cannot have had this output.
  * @param cap the highest version that is distinguished: it also stands for all higher ones.
@@ -121,8 +137,9 @@ function stepCell(
   output: OrUnknown<KeyValueOutput>,
   cap: number,
 ): KeyState | undefined {
-  const { value } = cell;
-  const put = (next: unknown) => afterWrite(cell, next, cap);
+  const { value, hasDeadline } = cell;
+  const keepsDeadline = value !== null && (input.op === "append" || input.op === "increment");
+  const put = (next: unknown) => withDeadline(afterWrite(cell, next, cap), keepsDeadline ? hasDeadline : hasTtl(input));
   switch (input.op) {
     case "get":
       return output === UNKNOWN || isSame(value, output) ? cell : undefined;
@@ -141,6 +158,13 @@ function stepCell(
       if (value instanceof Prefix) return put(value.followedBy(String(input.value)) ?? UNSEEN_TEXT);
       if (value instanceof Unseen && value.isText) return put(value);
       return output === UNKNOWN ? cell : undefined;
+    case "increment": {
+      const sum = Number.isSafeInteger(value ?? 0) ? Number(value) + input.by : Number.NaN;
+      if (!Number.isSafeInteger(sum)) return output === UNKNOWN ? cell : undefined;
+      return output === UNKNOWN || output === sum ? put(sum) : undefined;
+    }
+    case "expire":
+      return stepExpire(cell, input, output, cap);
     case "delete":
       return afterDelete(cell, cap);
     case "cas": {
@@ -159,16 +183,29 @@ function stepCell(
 /** {@link stepCell} for a `set`. One of unknown outcome writes if it can, since the search also tries to omit it. */
 function stepSet(
   cell: KeyState,
-  { value, version }: KeyValueInput & { op: "set" },
+  input: KeyValueInput & { op: "set" },
   output: OrUnknown<KeyValueOutput>,
   cap: number,
 ): KeyState | undefined {
+  const { value, version } = input;
   const fitting = version === undefined ? cell : withVersion(cell, version);
-  const applied = fitting && afterWrite(fitting, written(value), cap);
+  const applied = fitting && withDeadline(afterWrite(fitting, written(value), cap), hasTtl(input));
   if (output === UNKNOWN) return applied ?? cell;
   const seen = seenSet(output);
   const next = seen.ok ? applied : version === undefined ? undefined : withoutVersion(cell, version, cap);
   return next === undefined || seen.version === undefined ? next : withVersion(next, seen.version);
+}
+
+/** {@link stepSet} for an `expire`. */
+function stepExpire(cell: KeyState, input: KeyValueInput & { op: "expire" }, output: OrUnknown<KeyValueOutput>, cap: number): KeyState | undefined {
+  const { version } = input;
+  const fitting = cell.value === null ? undefined : version === undefined ? cell : withVersion(cell, version);
+  const applied = fitting && withDeadline(fitting, hasTtl(input));
+  if (output === UNKNOWN) return applied ?? cell;
+  if (typeof output !== "boolean") throw unexpected("expire", "true", output);
+  if (output) return applied;
+  if (cell.value === null) return cell;
+  return version === undefined ? undefined : withoutVersion(cell, version, cap);
 }
 
 /**
@@ -199,6 +236,7 @@ const UNSEEN_OTHER = new Unseen(false);
 function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
   const { texts, others, highestVersion, needsUnseen } = survey(operations);
   const cap = highestVersion + 1;
+  if (operations.some(({ input }) => input.op === "increment" || input.op === "expire" || hasTtl(input))) return withoutFolding(cap);
   const empty = Prefix.empty(texts);
   // A text with which the next one begins contains nothing that the next one lacks.
   const longest = texts.filter((text, at) => texts[at + 1]?.slice(0, text.length) !== text);
@@ -221,7 +259,7 @@ function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueI
     stateKey: (state) => cellKey(state as KeyState),
     effectKey(input) {
       const { op } = input;
-      if (op === "get" || op === "entry") return undefined;
+      if (op === "get" || op === "entry" || op === "increment" || op === "expire") return undefined;
       if (op === "delete") return op;
       if (op === "append") {
         if (longest.some((text) => text.includes(input.value))) return `append ${valueKey(input.value)}`;
@@ -233,6 +271,16 @@ function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueI
       if (op === "cas") return `cas ${valueKey(input.expected ?? null)} ${after}`;
       return op === "set" && input.version !== undefined ? `set ${input.version} ${after}` : `put ${after}`;
     },
+  };
+}
+
+/** The model for a key with a counter or a deadline, any of whose values may matter. Only the durations do not. */
+function withoutFolding(cap: number): NarrowModel<KeyValueInput, KeyValueOutput> {
+  return {
+    ...keyValueModel,
+    step: (state, input, output) => stepKey(state as KeyState, input, output, cap),
+    stateKey: (state) => cellKey(state as KeyState),
+    effectKey: (input) => (input.op === "get" || input.op === "entry" ? undefined : valueKey({ ...input, ttlMs: hasTtl(input) })),
   };
 }
 
@@ -290,6 +338,9 @@ function survey(operations: readonly Operation[]): Survey {
         seeVersion(input.version);
         if (output !== UNKNOWN) seeVersion(seenSet(output).version);
         break;
+      case "expire":
+        seeVersion(input.version);
+        break;
       case "append":
         hasAppends = true;
         break;
@@ -305,6 +356,11 @@ function survey(operations: readonly Operation[]): Survey {
 }
 
 function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
+  const text = describeOperation(input, output);
+  return "ttlMs" in input && hasTtl(input) ? `${text} (ttlMs ${input.ttlMs})` : text;
+}
+
+function describeOperation(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
   const { op, key } = input;
   const show = (value: unknown) => (value === null || value === undefined ? "absent" : inspectShort(value));
   switch (op) {
@@ -318,6 +374,12 @@ function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput
     case "put":
     case "append":
       return `${op} ${key} ${show(input.value)}`;
+    case "increment":
+      return `increment ${key} by ${input.by}${output === UNKNOWN ? "" : ` → ${show(output)}`}`;
+    case "expire": {
+      const text = `expire ${key}${input.ttlMs === null ? " never" : ""}`;
+      return output === UNKNOWN ? text : `${text} → ${output ? "done" : "not done"}`;
+    }
     case "set": {
       const at = input.version === undefined ? "" : ` at version ${input.version}`;
       const text = `set ${key} ${show(input.value)}${at}`;

@@ -3,7 +3,7 @@ import type { Random } from "../../../base/random.ts";
 import type { KeyValueCommand, KeyValueQuery } from "../../../cluster/kv/map/key-value-types.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import type { Model } from "../linearizability/model.ts";
-import type { Draw } from "./draw.ts";
+import { Draw } from "./draw.ts";
 import type { Evidence } from "./evidence.ts";
 import type { Plan } from "./plan.ts";
 import { BEGIN_MS } from "./sim-clock.ts";
@@ -88,8 +88,28 @@ export function customSteps(workload: Workload, elapsedMs: () => number, evidenc
 /** The relative weight of each kind of command. */
 const COMMAND_WEIGHTS = { put: 5, append: 5, cas: 3, delete: 1, get: 1 } as const;
 
-/** Operations on the key-value map: all kinds of commands on a few keys, each with a unique value. */
-export function keyValueSteps({ keys }: Pick<Plan, "keys">): NextStep {
+/** The share of the seeds that have a counter with deadlines, and the share of their operations on it. */
+const COUNTER_CHANCE = 0.25;
+const COUNTER = "counter";
+
+/** An operation on the counter. There are few kinds, so that those of unknown outcome keep the history decidable. */
+function counterStep(draw: Draw, wanted: "command" | "query"): Step {
+  const [key, ttlMs] = [COUNTER, draw.pick([5, 50, 500])];
+  const get = { op: "get", key } as const;
+  if (wanted === "query") return { query: get, input: get };
+  const increment = { op: "increment", key, by: 1, ttlMs } as const;
+  const command = draw.pick<KeyValueCommand & KeyValueInput>([
+    increment,
+    increment,
+    { op: "put", key, value: 0, ttlMs },
+    { op: "expire", key, ttlMs: draw.chance(0.8) ? ttlMs : null },
+  ]);
+  return { command, input: command };
+}
+
+/** Operations on the key-value map: all kinds of commands on a few keys, each with a unique value, and on a counter. */
+export function keyValueSteps({ keys, seed }: Pick<Plan, "keys" | "seed">): NextStep {
+  const hasCounter = new Draw(seed, COUNTER).chance(COUNTER_CHANCE);
   /** The last value that a command tried to write to each key. `cas` expects it, and so sometimes succeeds. */
   const recent = new Map<string, string>();
   return (draw, wanted, count) => {
@@ -97,6 +117,7 @@ export function keyValueSteps({ keys }: Pick<Plan, "keys">): NextStep {
     if (typeof wanted === "object") {
       return { command: { op: "put", key: "elsewhere", value: `${count} `.padEnd(wanted.bytes, ".") } };
     }
+    if (hasCounter && draw.chance(COUNTER_CHANCE)) return counterStep(draw, wanted);
     if (wanted === "query") return { query: { op: "get", key } satisfies KeyValueQuery, input: { op: "get", key } };
     const value = `${count} `;
     const command = ((): KeyValueCommand & KeyValueInput => {

@@ -32,6 +32,8 @@ function randomHistory(seed: number, kinds: readonly KeyValueInput["op"][]): Cal
     if (op === "append") return { op, key, value: texts[below(3)] ?? "a" };
     if (op === "put") return { op, key, value: value() };
     if (op === "set") return { op, key, value: value(), ...(random() < 0.8 ? { version: below(4) } : {}) };
+    if (op === "increment") return { op, key, by: 1, ...(random() < 0.5 && { ttlMs: 1 }) };
+    if (op === "expire") return { op, key, ttlMs: random() < 0.5 ? 1 : null };
     return { op, key, expected: random() < 0.3 ? undefined : value(), value: value() };
   };
   const spread = 2 + below(6);
