@@ -2,15 +2,14 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { RaftError, Supervisor } from "flotilla";
 import { runAuctions, streamLot } from "./auction-house.ts";
-import type Auction from "./auction-machine.ts";
+import Auction from "./auction-machine.ts";
 
 // An auction house with live updates, deadlines and mail. It continues where it was after a restart.
 //
 //   curl -X POST 'localhost:3000/vase?forMs=60000'
 //   curl -N localhost:3000/vase
 //   curl -X POST 'localhost:3000/vase?bidder=ada&cents=500'
-const machine = new URL("./auction-machine.ts", import.meta.url);
-const supervisor = await Supervisor.start<typeof Auction>({ machine, directory: "./data" });
+const supervisor = await Supervisor.start({ machine: Auction, directory: "./data" });
 const session = supervisor.session(); // A bid is applied exactly once, even if the leader crashes.
 
 const server = createServer(async (request, response) => {

@@ -1,29 +1,28 @@
 import type { ApplyContext } from "flotilla";
 
-/** The next release of counter-machine.ts. It also counts the additions from now on. */
+/** The next release of counter-machine.ts. It renames the total, and counts the additions from now on. */
 export default class Counter {
+  static module = import.meta.url;
   readonly version = 2;
   readonly appliesSince = 1; // it can still apply the commands of version 1
-  #state = { total: 0, additions: 0 };
+  state = { sum: 0, additions: 0 };
+
+  /** The stored state has `total`, and has got the new keys with their initial values. */
+  migrate(from: number): void {
+    if (from < 2) {
+      const { total, ...others } = this.state as Counter["state"] & { total: number };
+      this.state = { ...others, sum: total };
+    }
+  }
 
   apply({ add }: { add: number }, { version }: ApplyContext): number {
     if (!Number.isSafeInteger(add)) throw new RangeError(`expected a whole number, got ${add}`);
-    this.#state.total += add;
-    if (version >= 2) this.#state.additions++;
-    return this.#state.total;
+    this.state.sum += add;
+    if (version >= 2) this.state.additions++;
+    return this.state.sum;
   }
 
   query(_query: "total") {
-    return this.#state;
-  }
-
-  snapshot(): Uint8Array {
-    return Buffer.from(JSON.stringify(this.#state));
-  }
-
-  restore(chunks: Iterable<Uint8Array>): void {
-    const stored = JSON.parse(Buffer.concat([...chunks]).toString());
-    // Version 1 has stored only the total.
-    this.#state = typeof stored === "number" ? { total: stored, additions: 0 } : stored;
+    return this.state;
   }
 }

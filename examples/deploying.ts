@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import Fastify from "fastify";
 import { Supervisor, toPrometheus } from "flotilla";
-import type Counter from "./counter-machine.ts";
+import Counter from "./counter-machine.ts";
 
 const { DATA = "./data", PORT = "3000", ARCHIVE } = process.env;
 if (!ARCHIVE) throw new Error("set ARCHIVE");
 
 const server = Fastify({ logger: true });
-const supervisor = await Supervisor.start<typeof Counter>({
-  machine: new URL("./counter-machine.ts", import.meta.url),
+const supervisor = await Supervisor.start({
+  machine: Counter,
   directory: DATA,
   archive: ARCHIVE,
   repair: true,

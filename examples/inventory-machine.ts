@@ -10,7 +10,10 @@ interface Stock {
   readonly changedAt: number;
 }
 
-/** A warehouse. It keeps applying commands while its snapshot is encoded, piece by piece. */
+/**
+ * A warehouse with its own snapshots, so that it keeps applying commands while one is encoded, piece by piece.
+ * `simulate` is the test of such a `snapshot` and `restore`.
+ */
 export default class Inventory implements StateMachine<Command, number, Query, number> {
   /** Raise it when you change `apply` or the format of snapshots. */
   readonly version = 1;

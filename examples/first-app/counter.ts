@@ -1,17 +1,11 @@
 // counter.ts
 export default class Counter {
-  total = 0;
+  static module = import.meta.url; // each peer's thread loads it
+  state = { total: 0 };
   apply(amount: number) {
-    this.total += amount;
-    return this.total;
+    return (this.state.total += amount);
   }
   query() {
-    return this.total;
-  }
-  snapshot() {
-    return Buffer.from(String(this.total));
-  }
-  restore(chunks: Iterable<Uint8Array>) {
-    this.total = Number(Buffer.concat([...chunks]).toString());
+    return this.state.total;
   }
 }

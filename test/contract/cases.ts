@@ -108,11 +108,6 @@ export const MISTAKES: Record<string, readonly Case[]> = {
           sentence: "[A process that attaches](processes.md) may have other code.",
           outcome: { failed: { code: "ERR_STOPPED", cause: OTHER_CODE }, count: 2 },
         },
-        hosts: {
-          page: "runtime/state-machines.md",
-          sentence: "[Hosts on etcd](../etcd/hosts.md) do not check whether the file has changed.",
-          outcome: { failed: undefined, count: 2 },
-        },
       },
     },
   ],

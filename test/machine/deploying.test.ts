@@ -9,8 +9,8 @@ test.each([false, true])("the next counter keeps the total, and counts only new 
 
   const next = await cluster.redeploy(NextCounter, { kill });
   await next.propose({ add: 2 });
-  expect(await next.query("total")).toEqual({ total: 7, additions: 1 });
+  expect(await next.query("total")).toEqual({ sum: 7, additions: 1 });
 
   const restarted = await next.redeploy(NextCounter);
-  expect(await restarted.query("total")).toEqual({ total: 7, additions: 1 });
+  expect(await restarted.query("total")).toEqual({ sum: 7, additions: 1 });
 });

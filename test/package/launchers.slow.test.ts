@@ -23,7 +23,7 @@ describe.each(LAUNCHERS.filter(({ needs }) => needs === undefined))("under $name
 it("the README's first app runs under --watch through edits of both its files", async () => {
   const cwd = join(project.folder, "first-app");
   await cp(new URL("../../examples/first-app", import.meta.url), cwd, { recursive: true });
-  const args = ["--watch", "--import", "tsx", "app.ts"];
+  const args = ["--watch", "app.ts"];
   const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "inherit"] });
   const exited = once(child, "exit");
   onTestFinished(async () => {

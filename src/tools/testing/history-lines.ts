@@ -22,14 +22,17 @@ type Fields = Readonly<Partial<Record<CallField, unknown>>>;
  *
  * - `client`: a number or a string.
  * - `call`, `return`: when the call began and ended, in nanoseconds. All clients must use the same clock.
- * - `op`: `put`, `get`, `append`, `delete`, `cas` or `set`. A `set` is a put that is conditional on the key's version.
- * - `value`: the argument of `put`, `append`, `set` and `cas`.
+ * - `op`: `put`, `get`, `append`, `increment`, `expire`, `delete`, `cas` or `set`. A `set` is a put that is conditional
+ *   on the key's version.
+ * - `value`: the argument of `put`, `append`, `increment`, `set` and `cas`.
+ * - `ttlMs`: the lifetime that a write gives its key. An `expire` without it removes the deadline.
  * - `expected`: the value that a `cas` expects; null means an absent key.
- * - `version`: for a `set`, the expected version, or 0 for an absent key; if omitted, the `set` is unconditional. For a
- *   `get` that is `ok`, optionally the version that it read, or 0 for an absent key.
- * - `applied`: whether a `cas` or `set` wrote its value. Required if the outcome is `ok`.
+ * - `version`: for a `set` or `expire`, the expected version, or 0 for an absent key; if omitted, there is no condition.
+ *   For a `get` that is `ok`, optionally the version that it read, or 0 for an absent key.
+ * - `applied`: whether a `cas`, `set` or `expire` took effect. Required if the outcome is `ok`.
  * - `output`: the value that a `get` read; null means an absent key. For a `cas` that was not applied, optionally the
- *   value that it found. For a `set`, optionally the key's version afterwards. Ignored for other operations.
+ *   value that it found. For a `set`, optionally the key's version afterwards. For an `increment`, its result. Ignored
+ *   for other operations.
  * - `outcome`: `ok`, `failed` (the call has no effect, now or later) or `unknown`. Default: `ok` if there is a
  *   `return`, otherwise `unknown`. An unknown call may have a `return`: the time when the client abandoned it.
  *

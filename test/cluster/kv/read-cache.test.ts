@@ -4,8 +4,8 @@ import { createWriteCounters, sharedHashOf, WriteCounters } from "../../../src/c
 import { ReadCache, type Stamp } from "../../../src/cluster/kv/read-cache.ts";
 import { durableKeyValueMap, type Supervisor } from "../../../src/index.ts";
 import { checkLinearizable, History, type KeyValueInput, keyValueModel } from "../../../src/tools/testing/index.ts";
-import { inSession } from "../../soak/chaos-clients.ts";
 import { allFollow, PATIENT, raftError, STEADY, startCluster } from "../../actors/fixtures/cluster.ts";
+import { inSession } from "../../soak/chaos-clients.ts";
 
 describe("the cache", () => {
   function cacheWith(answer: { value: unknown; expiresAt?: number }) {

@@ -152,7 +152,7 @@ describe("parseHistory", () => {
     [line({ client: undefined }), "line 2: client: missing"],
     [line({ client: true }), "line 2: client: expected a number or a string, got true"],
     [line({ op: undefined }), "line 2: op: missing"],
-    [line({ op: "scan" }), "line 2: op: expected put, get, append, delete, cas or set, got 'scan'"],
+    [line({ op: "scan" }), "line 2: op: expected put, get, append, increment, expire, delete, cas or set, got 'scan'"],
     [line({ key: "" }), "line 2: key: expected a string of at least one character, got ''"],
     [line({ op: "put" }), "line 2: value: missing"],
     [line({ op: "put", value: null }), "line 2: value: expected anything but null"],

@@ -27,6 +27,6 @@ test("the guide's model refuses that account, and accepts one that checks the ba
   const [failure] = await failuresOf(`${account}${model}delete simulation.invariant;`);
   expect(failure?.result.violation?.message).toContain("model");
 
-  const check = 'if (op === "withdraw" && amount > this.balance) throw new Error("no funds");';
-  expect(await failuresOf(account.replace("return (this.balance", `${check} $&`) + model)).toEqual([]);
+  const check = 'if (op === "withdraw" && amount > this.state.balance) throw new Error("no funds");';
+  expect(await failuresOf(account.replace("return (this.state.balance", `${check} $&`) + model)).toEqual([]);
 });

@@ -6,7 +6,18 @@ import type { ExactTime, LocatedCall } from "./operation.ts";
 
 /** The fields of a call. */
 export type CallField =
-  "client" | "op" | "key" | "value" | "version" | "expected" | "ttlMs" | "applied" | "output" | "call" | "return" | "outcome";
+  | "client"
+  | "op"
+  | "key"
+  | "value"
+  | "version"
+  | "expected"
+  | "ttlMs"
+  | "applied"
+  | "output"
+  | "call"
+  | "return"
+  | "outcome";
 
 const OPS = "put, get, append, increment, expire, delete, cas or set";
 const VERSION = "a whole number, 0 for an absent key";

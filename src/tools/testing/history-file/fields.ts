@@ -6,7 +6,8 @@ import { invalidAt } from "./scanner.ts";
 
 /** The fields of calls, and those of Jepsen's events. */
 const FIELD_NAMES = [
-  ...["client", "op", "key", "value", "version", "expected", "applied", "output", "call", "return", "outcome"],
+  ...["client", "op", "key", "value", "version", "expected", "ttlMs", "applied", "output"],
+  ...["call", "return", "outcome"],
   ...["process", "type", "f", "time", "index"],
 ] as const;
 const NAMES: ReadonlySet<string> = new Set(FIELD_NAMES);

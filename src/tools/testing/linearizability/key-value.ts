@@ -118,7 +118,12 @@ function written(value: unknown): unknown {
 }
 
 /** {@link stepCell} for a key that may have a deadline. */
-function stepKey(state: KeyState, input: KeyValueInput, output: OrUnknown<KeyValueOutput>, cap: number): KeyState | undefined {
+function stepKey(
+  state: KeyState,
+  input: KeyValueInput,
+  output: OrUnknown<KeyValueOutput>,
+  cap: number,
+): KeyState | undefined {
   return stepPossible(state, (cell) => stepCell(cell, input, output, cap), cellKey, cap);
 }
 
@@ -197,7 +202,12 @@ function stepSet(
 }
 
 /** {@link stepSet} for an `expire`. */
-function stepExpire(cell: KeyState, input: KeyValueInput & { op: "expire" }, output: OrUnknown<KeyValueOutput>, cap: number): KeyState | undefined {
+function stepExpire(
+  cell: KeyState,
+  input: KeyValueInput & { op: "expire" },
+  output: OrUnknown<KeyValueOutput>,
+  cap: number,
+): KeyState | undefined {
   const { version } = input;
   const fitting = cell.value === null ? undefined : version === undefined ? cell : withVersion(cell, version);
   const applied = fitting && withDeadline(fitting, hasTtl(input));
@@ -236,7 +246,8 @@ const UNSEEN_OTHER = new Unseen(false);
 function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
   const { texts, others, highestVersion, needsUnseen } = survey(operations);
   const cap = highestVersion + 1;
-  if (operations.some(({ input }) => input.op === "increment" || input.op === "expire" || hasTtl(input))) return withoutFolding(cap);
+  if (operations.some(({ input }) => input.op === "increment" || input.op === "expire" || hasTtl(input)))
+    return withoutFolding(cap);
   const empty = Prefix.empty(texts);
   // A text with which the next one begins contains nothing that the next one lacks.
   const longest = texts.filter((text, at) => texts[at + 1]?.slice(0, text.length) !== text);
@@ -280,7 +291,8 @@ function withoutFolding(cap: number): NarrowModel<KeyValueInput, KeyValueOutput>
     ...keyValueModel,
     step: (state, input, output) => stepKey(state as KeyState, input, output, cap),
     stateKey: (state) => cellKey(state as KeyState),
-    effectKey: (input) => (input.op === "get" || input.op === "entry" ? undefined : valueKey({ ...input, ttlMs: hasTtl(input) })),
+    effectKey: (input) =>
+      input.op === "get" || input.op === "entry" ? undefined : valueKey({ ...input, ttlMs: hasTtl(input) }),
   };
 }
 

@@ -66,7 +66,12 @@ describe("the bytes of a put", () => {
   );
 
   test("are recognized only if the decoder accepts them, whichever byte of a record is changed", () => {
-    const value = { __proto_x: [1, "é", null, undefined], at: new Date(1e12 + 1), bytes: Uint8Array.of(1), deep: { n: 0.5 } };
+    const value = {
+      __proto_x: [1, "é", null, undefined],
+      at: new Date(1e12 + 1),
+      bytes: Uint8Array.of(1),
+      deep: { n: 0.5 },
+    };
     const bytes = Uint8Array.from(pack({ op: "put", key: "k", value }));
     for (const at of bytes.keys()) {
       for (let byte = 0; byte < 256; byte++) {

@@ -267,7 +267,10 @@ describe.each(KINDS)("%s", (_, make) => {
     [undefined, "expected a command, got undefined"],
     [null, "expected a command, got null"],
     ["put", "expected a command, got 'put'"],
-    [{ op: "remove", key: "k" }, "op: expected put, set, get, append, increment, expire, delete, cas, txn or sweep, got 'remove'"],
+    [
+      { op: "remove", key: "k" },
+      "op: expected put, set, get, append, increment, expire, delete, cas, txn or sweep, got 'remove'",
+    ],
     [{ op: "put", value: 1 }, "put: key: expected a string of at least one character, got undefined"],
     [{ op: "get", key: "" }, "get: key: expected a string of at least one character, got ''"],
     [{ op: "put", key: "k" }, "put: value: expected anything but undefined, which means absent"],
