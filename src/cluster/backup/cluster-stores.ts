@@ -124,7 +124,8 @@ export class ClusterStores {
     const logs: StoredLog[] = [];
     const unusable: UnusableStore[] = [];
     const unread: unknown[] = [];
-    for (const peer of await withWatermarks(peers, this.reader)) {
+    const marked = await withWatermarks(peers, this.reader);
+    for (const peer of marked) {
       let problem = peer.absence?.message ?? this.#broken.get(peer.id);
       try {
         if (isSilence(peer.absence)) throw peer.absence;
@@ -144,6 +145,16 @@ export class ClusterStores {
         continue;
       }
       if (problem !== undefined) unusable.push({ peer: peer.id, problem });
+    }
+    // Under load, the store that is read last has the longest log. Its state may be stale (see deploy/one-state.ts),
+    // which the newest state is not, so the store with that state is read once more.
+    const sound = logs.filter(({ doubt }) => doubt === undefined);
+    const [newest] = sound.toSorted((one, other) => other.stateIndex - one.stateIndex);
+    const peer = marked.find(({ id }) => id === newest?.id);
+    if (newest && peer && newest.stateIndex !== mostUpToDate(sound)?.stateIndex) {
+      // If this fails, the first reading still counts for the majority.
+      const again = await readStoredLog(identity.cluster, peer, options).catch(() => undefined);
+      if (again !== undefined && again.doubt === undefined) logs[logs.indexOf(newest)] = again;
     }
     return { logs, unusable, unread };
   }
