@@ -3,7 +3,8 @@ export default class Counter {
   static module = import.meta.url; // each peer's thread loads it
   state = { total: 0 };
   apply(amount: number) {
-    return (this.state.total += amount);
+    this.state.total += amount;
+    return this.state.total;
   }
   query() {
     return this.state.total;

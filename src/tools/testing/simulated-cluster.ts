@@ -1,5 +1,5 @@
 import type { Known, OptionsOf } from "../../machine/class-types.ts";
-import type { AnyStateMachine, DeclaredMachine } from "../../machine/state-machine.ts";
+import type { DeclaredMachine } from "../../machine/state-machine.ts";
 import type { ClusterOptions } from "./cluster.ts";
 import type { RedeployOptions } from "./redeploy.ts";
 import type { MachineClass, MachineOf, TestClusterOf } from "./test-cluster.ts";
@@ -10,7 +10,7 @@ import type { MachineClass, MachineOf, TestClusterOf } from "./test-cluster.ts";
  * @typeParam Options the argument of the state machine's constructor, which is inferred if `module` is a class.
  */
 export interface SimulatedClusterOptions<
-  Machine extends DeclaredMachine | MachineClass = AnyStateMachine,
+  Machine extends DeclaredMachine | MachineClass = DeclaredMachine,
   Options = OptionsOf<Machine>,
 > extends Omit<ClusterOptions, "machine" | "seed"> {
   /**
@@ -63,7 +63,7 @@ export interface ClusterClock {
 }
 
 /** A cluster in the test's own thread, in virtual time; see `simulateCluster`. */
-export interface SimulatedCluster<Machine extends DeclaredMachine = AnyStateMachine> extends TestClusterOf<Machine> {
+export interface SimulatedCluster<Machine extends DeclaredMachine = DeclaredMachine> extends TestClusterOf<Machine> {
   /** The seed that repeats this run. */
   readonly seed: number;
   /** The clock of the peers and the clients. */
@@ -73,7 +73,7 @@ export interface SimulatedCluster<Machine extends DeclaredMachine = AnyStateMach
    * @typeParam Next inferred if `machine` is a class. With a module, write `redeploy<typeof Locks>`.
    * @typeParam Options the argument of its constructor, which follows from the class.
    */
-  redeploy<Next extends DeclaredMachine | MachineClass = AnyStateMachine, Options = OptionsOf<Next>>(
+  redeploy<Next extends DeclaredMachine | MachineClass = DeclaredMachine, Options = OptionsOf<Next>>(
     machine: SimulatedClusterOptions<Next, Options>["machine"],
     options?: RedeployOptions,
   ): Promise<SimulatedCluster<MachineOf<Next>>>;
