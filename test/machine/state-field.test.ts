@@ -87,6 +87,12 @@ describe("the other fields", () => {
     },
   );
 
+  it("are refused if one is a global object, which stays as it is", async () => {
+    await expect(machineOf({}, { log: console })).rejects.toThrow(/this\.log .*console/);
+    await expect(machineOf({}, { tools: { math: Math } })).rejects.toThrow(/this\.tools\.math .*Math/);
+    expect([console, Math].some(Object.isFrozen)).toBe(false);
+  });
+
   it("are refused if one is private, also in a base class", async () => {
     class Base {
       #count = 0;

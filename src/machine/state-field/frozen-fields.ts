@@ -15,6 +15,9 @@ export const ONLY_STATE = "only the field `state` is stored, so keep everything 
 const WAYS_OUT =
   "Move it into `state`, or out of the class if it never changes, or give the machine its own snapshot() and restore()";
 
+/** Built-in objects that look like records. Freezing one would break other code of the thread, such as `console.group`. */
+const GLOBALS = ["globalThis", "process", "console", "Math", "JSON", "Reflect", "Atomics", "Intl", "Temporal"];
+
 /** The locks that objects had before they were frozen here. */
 const earlierLocks = new WeakMap<object, Lock | undefined>();
 /** The results of {@link hiddenByClass}, which parses source. */
@@ -94,10 +97,12 @@ function partsOf(machine: object, fields: readonly Property[]): Iterable<object>
   return paths.keys();
 }
 
-/** Describes what an object has besides its properties, which `Object.freeze` would not reach. */
+/** Describes what `Object.freeze` would not reach in an object, or must not. */
 function hiddenIn(value: object): string | undefined {
   if (types.isProxy(value)) return "the handler of a Proxy";
   if (types.isModuleNamespaceObject(value)) return "the variables of a module";
+  const shared = GLOBALS.find((name) => Reflect.get(globalThis, name) === value);
+  if (shared !== undefined) return `the global object ${shared}`;
   if (types.isRegExp(value))
     return value.global || value.sticky ? "the position of a RegExp with the flag g or y" : undefined;
   const found = prototypesFrom(Object.getPrototypeOf(value)).map((prototype) =>
