@@ -20,7 +20,7 @@ await simulate({ machine: Located, from: { module: Located, options: { start: 1 
 
 const all = [supervisor, withOptions, shared, host, spawned, simulated, redeployed] as const;
 export const typed: Same<(typeof all)[number]["query"], ClusterOf<Located>["query"]> = true;
-export const byClass: readonly ClusterOf<typeof Located>[] = all;
+const byClass: readonly ClusterOf<typeof Located>[] = all;
 export const byInstance: readonly ClusterOf<Located>[] = byClass;
 
 const byUrl = await Supervisor.start({ machine: { module: "./counter.ts", options: 1 } });
