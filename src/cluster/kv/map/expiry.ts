@@ -105,6 +105,11 @@ export class LiveCells implements WritableCells {
     if (before !== undefined && isDue(before, this.#time)) removeCell(this.#cells, key, before.version);
     this.#cells.set(key, cell, isRenewal);
   }
+
+  /** Call it once the command has succeeded. Its deletions have relied on the due keys' version, but those may remain. */
+  recordDueVersion(): void {
+    if (this.#dueVersion > 0) this.#cells.deletedVersion = this.deletedVersion;
+  }
 }
 
 /** Whether the deadline of an entry has come at this time. */

@@ -63,7 +63,9 @@ export function execute(
   const { firstDeadline } = cells;
   const time = firstDeadline === Number.POSITIVE_INFINITY ? execution.time : Math.max(execution.time, cells.expiredAt);
   if (time < firstDeadline) return run(tracked, command, time);
-  const result = run(new LiveCells(tracked, time), command, time);
+  const live = new LiveCells(tracked, time);
+  const result = run(live, command, time);
+  live.recordDueVersion();
   removeDue(cells, tracked, time, command.op === "sweep" ? REMOVED_BY_SWEEP : REMOVED_BY_COMMAND + tracked.writes);
   if (cells.firstDeadline <= time) execution.counters?.addExpiry();
   return result;

@@ -181,6 +181,15 @@ describe.each([
     expect(changesOf(map, 300).firstDeadline).toBeUndefined();
   });
 
+  test("repeats no version of a key that a transaction deletes after it has met a due key", () => {
+    const map = create();
+    for (const due of "abcdefghzzzzz") map.apply({ op: "put", key: due, value: 1, ttlMs: 10 }, 100);
+    for (const value of [1, 2, 3]) map.apply({ op: "put", key: "k", value }, 100);
+    map.apply({ op: "txn", commands: [{ op: "delete", key: "k" }], checks: [{ key: "z", version: 0 }] }, 110);
+    map.apply({ op: "put", key: "k", value: 4 }, 110);
+    expect(entryAt(map, "k")?.version).toBeGreaterThan(3);
+  });
+
   test("refuses an increment of or beyond a safe integer, and changes nothing", () => {
     const map = create();
     for (const held of [null, 1.5, "1", 1n, Number.MAX_SAFE_INTEGER]) {
