@@ -67,7 +67,8 @@ export interface SimulateOptions {
    * The previous release of `machine`, in the same form and with a {@link Workload} of its own. Each run begins with it,
    * and deploys `machine` at a drawn moment, after a clean stop or a kill. The run fails if replaying the old commands
    * gives another state than restoring or migrating the old state, if the new machine throws while it takes over, or if
-   * the deploy is refused even after a clean stop. Default: no run deploys.
+   * the deploy is refused even after a clean stop. A field `state` is compared only if the deploy neither migrates it nor
+   * changes its initial value. Default: no run deploys.
    */
   readonly from?: SimulateOptions["machine"];
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */

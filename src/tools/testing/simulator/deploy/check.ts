@@ -9,7 +9,7 @@ import { describeInput, explainMismatch, mismatchOf, type Outcome, outcomeFrom }
 import { type LoggedCommand, Replay } from "../checks/replay.ts";
 import { checkSameSuccess } from "../checks/replayed.ts";
 import { checkRestores } from "../checks/restores.ts";
-import { compareImages, type StateImage } from "../checks/state-image.ts";
+import { compareImages, type StateImage, snapshotOf } from "../checks/state-image.ts";
 import { Violation } from "../checks/violation.ts";
 import { checkInvariant } from "../checks/workload-check.ts";
 import type { Workload } from "../workload.ts";
@@ -32,6 +32,8 @@ import { NO_STATE, type OldState, oldStatesOf } from "./old-states.ts";
 const LATER_MS = 1_234;
 
 const PEERS_DIFFER = "After a kill, or if it lags, a peer replays old commands, and then differs from the others.";
+const EFFECT_CHANGES =
+  "After a kill, the peers replay old commands, which then lose the effect that clients have seen.";
 const UNCOMPARED =
   "the states after the deploy were never compared, since two snapshots of one state differ, as encrypted ones do. " +
   "Only results and answers were. To compare the states, simulate with options under which snapshot() repeats";
@@ -95,7 +97,8 @@ export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers 
   const replays = refusalFrom(NO_STATE) === undefined;
   const comparison = new Comparison(next, to, afterStop);
   comparison.checkSecondPeer();
-  if (replays) for (const state of earlier) comparison.checkReplayFrom(state, compareResults);
+  const checks = { comparesResults: compareResults, comparesStates: !to.storesState || keepsShape(deploy, from, to) };
+  if (replays) for (const state of earlier) comparison.checkReplayFrom(state, checks);
   if (last !== NO_STATE) {
     checkFirstInvariant(next, afterStop);
     if (checksRestores && !to.isDurable) checkOldSnapshot(next, afterStop, earlier.at(-2) ?? last);
@@ -103,6 +106,18 @@ export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers 
   // The peers of a machine with `state` take one way together, so no two ways need to agree.
   const afterKill = replays ? { ...afterStop, state: to.storesState ? last : NO_STATE } : undefined;
   return { afterStop, afterKill, warnings: comparison.warnings };
+}
+
+/**
+ * Whether a new machine with `state` takes the old one's state as it is, and begins with the same. Otherwise a correct
+ * replay may give another state, and all peers continue from that of one peer; see cluster/deploy/conversion.ts.
+ */
+function keepsShape({ old, next }: SimulatedDeploy, from: Declaration, to: Declaration): boolean {
+  const createMachine = () => next.createMachine() as StateMachine;
+  const machine = createMachine();
+  if (!from.storesState || (to.version > from.version && "migrate" in machine)) return false;
+  const initial = snapshotOf(old.createMachine() as StateMachine);
+  return compareImages(initial, snapshotOf(machine), { isOrdered: false, createMachine }) === undefined;
 }
 
 function takeOver({ createMachine }: SimulatedRelease, handover: Handover): Replay {
@@ -118,6 +133,13 @@ function imageOf(taken: Replay, { state }: Handover): StateImage {
     const problem = `the new machine cannot take a snapshot after it has taken over the old machine's ${old}`;
     throw new Violation("no crash of the code", `${problem}: ${headlineOf(error)}`);
   }
+}
+
+interface ReplayChecks {
+  /** Whether each command must succeed or throw as it did. */
+  readonly comparesResults: boolean;
+  /** Whether the replay must give the state that a clean stop leaves. */
+  readonly comparesStates: boolean;
 }
 
 /** Compares the state after other handovers with that after a clean stop. */
@@ -153,9 +175,8 @@ class Comparison {
 
   /**
    * @throws Violation unless a peer that starts from an earlier state, and replays the rest, gets the same state.
-   * @param comparesResults whether each command must also succeed or throw as it did.
    */
-  checkReplayFrom(state: OldState, comparesResults: boolean): void {
+  checkReplayFrom(state: OldState, { comparesResults, comparesStates }: ReplayChecks): void {
     let evidence: string | undefined;
     const onReplayed = (logged: LoggedCommand, applied: Applied) => {
       const outcome = outcomeFrom(applied);
@@ -163,12 +184,12 @@ class Comparison {
       evidence ??= describeOtherResult(logged, outcome);
     };
     const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed });
-    // With `state`, all peers continue from one peer's state; see cluster/deploy/conversion.ts.
-    if (mismatch === undefined || this.#declaration.storesState) return;
+    if (mismatch === undefined || !comparesStates) return;
     const replayed = state === NO_STATE ? "the old commands" : `the old commands after entry ${state.index}`;
     const headline = `replaying ${replayed} gives another state than ${this.#taking} the old machine's state`;
     const names = ["after the replay, it", `after ${this.#taking}, it`] as const;
-    const cause = [...(evidence === undefined ? [] : [evidence]), PEERS_DIFFER, this.#adviceFor(state)].join("\n  ");
+    const effect = this.#declaration.storesState ? EFFECT_CHANGES : PEERS_DIFFER;
+    const cause = [...(evidence === undefined ? [] : [evidence]), effect, this.#adviceFor(state)].join("\n  ");
     throw new Violation("equal state after a deploy", explainMismatch(headline, names, mismatch, cause));
   }
 
@@ -180,14 +201,14 @@ class Comparison {
 
   #adviceFor(state: OldState): string {
     const { oldVersion } = this.#afterStop;
-    const { version, isDurable } = this.#declaration;
+    const { version, isDurable, storesState } = this.#declaration;
     if (version === oldVersion) {
       return `Both machines have version ${version} and the same file, so a start cannot see that the rules have changed. Raise version.`;
     }
     const conversion = state === NO_STATE ? "the initial state and restore()" : "restore()";
     const rule = isDurable
       ? "must write what the old machine wrote, since it runs before migrate()"
-      : `must keep the old rules, and agree with ${conversion} on what is new`;
+      : `must keep the old rules${storesState ? "" : `, and agree with ${conversion} on what is new`}`;
     return `If context.version is ${oldVersion}, apply() ${rule}. Or remove appliesSince, so that such a start is refused.`;
   }
 
