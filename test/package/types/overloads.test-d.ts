@@ -65,11 +65,11 @@ export const wrong: string = await seats.query("free");
 
 // The guide to state machines shows this method.
 class Hall {
-  guests = new Map<number, string>();
+  state = { guests: new Map<number, string>() };
   query(query: "free"): number;
   query(query: { seat: number }): string | undefined;
   query(query: "free" | { seat: number }) {
-    return query === "free" ? 100 - this.guests.size : this.guests.get(query.seat);
+    return query === "free" ? 100 - this.state.guests.size : this.state.guests.get(query.seat);
   }
 }
 declare const hall: SupervisorOf<Hall>;
