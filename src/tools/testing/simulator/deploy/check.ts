@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { headlineOf } from "../../../../base/errors/thrown.ts";
 import type { Applied } from "../../../../machine/apply.ts";
 import { type Entry, runAt, watchSteps } from "../../../../machine/command-clock.ts";
@@ -9,7 +10,7 @@ import { describeInput, explainMismatch, mismatchOf, type Outcome, outcomeFrom }
 import { type LoggedCommand, Replay } from "../checks/replay.ts";
 import { checkSameSuccess } from "../checks/replayed.ts";
 import { checkRestores } from "../checks/restores.ts";
-import { compareImages, type StateImage, snapshotOf } from "../checks/state-image.ts";
+import { chunksOf, compareImages, type StateImage } from "../checks/state-image.ts";
 import { Violation } from "../checks/violation.ts";
 import { checkInvariant } from "../checks/workload-check.ts";
 import type { Workload } from "../workload.ts";
@@ -113,11 +114,10 @@ export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers 
  * replay may give another state, and all peers continue from that of one peer; see cluster/deploy/conversion.ts.
  */
 function keepsShape({ old, next }: SimulatedDeploy, from: Declaration, to: Declaration): boolean {
-  const createMachine = () => next.createMachine() as StateMachine;
-  const machine = createMachine();
+  const machine = next.createMachine() as StateMachine;
   if (!from.storesState || (to.version > from.version && "migrate" in machine)) return false;
-  const initial = snapshotOf(old.createMachine() as StateMachine);
-  return compareImages(initial, snapshotOf(machine), { isOrdered: false, createMachine }) === undefined;
+  // The first chunk is the header, which has the version.
+  return isDeepStrictEqual(chunksOf(old.createMachine() as StateMachine).slice(1), chunksOf(machine).slice(1));
 }
 
 function takeOver({ createMachine }: SimulatedRelease, handover: Handover): Replay {
@@ -183,8 +183,8 @@ class Comparison {
       if (comparesResults) checkSameSuccess(logged, outcome, KEEP_OUTCOME);
       evidence ??= describeOtherResult(logged, outcome);
     };
-    const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed });
-    if (mismatch === undefined || !comparesStates) return;
+    const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed }, comparesStates);
+    if (mismatch === undefined) return;
     const replayed = state === NO_STATE ? "the old commands" : `the old commands after entry ${state.index}`;
     const headline = `replaying ${replayed} gives another state than ${this.#taking} the old machine's state`;
     const names = ["after the replay, it", `after ${this.#taking}, it`] as const;
@@ -212,10 +212,10 @@ class Comparison {
     return `If context.version is ${oldVersion}, apply() ${rule}. Or remove appliesSince, so that such a start is refused.`;
   }
 
-  #mismatchAfter(handover: Handover): Mismatch | undefined {
+  #mismatchAfter(handover: Handover, compares = true): Mismatch | undefined {
     // The handover must not throw, even if there is nothing to compare.
     const image = imageOf(takeOver(this.#next, handover), handover);
-    return this.#expected && this.#compare(image, this.#expected);
+    return compares && this.#expected ? this.#compare(image, this.#expected) : undefined;
   }
 
   #compare(one: StateImage, other: StateImage): Mismatch | undefined {
