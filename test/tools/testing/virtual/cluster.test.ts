@@ -329,8 +329,9 @@ test.each([
   await expect(simulateCluster(options as never)).rejects.toThrow(/spawnCluster/);
 });
 
-test("spawnCluster explains what to do with a class", async () => {
-  for (const machine of [Locks, { module: Locks }]) {
+test("spawnCluster explains what to do with a class that has no module of its own", async () => {
+  class Unlocated extends Locks {}
+  for (const machine of [Unlocated, { module: Unlocated }]) {
     await expect(spawnCluster({ machine } as never)).rejects.toThrow(/new URL.*simulateCluster/);
   }
 });
