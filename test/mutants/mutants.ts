@@ -371,7 +371,7 @@ const SNAPSHOTS: readonly Mutant[] = [
     'if (!stale) onInstallSnapshotReply(state, from, message, now); break; case "ReadIndex":',
   ]),
   mutant("raft/progress.ts", "a peer that has installed its snapshot still counts as receiving it", [
-    "if (this.pendingSnapshot !== undefined && matchIndex < this.pendingSnapshot.snapshot.index) return;",
+    "if (matchIndex < pending || replacesStale(pending, this.awaitedState)) return;",
     "if (this.pendingSnapshot !== undefined) return;",
   ]),
   mutant("raft/snapshot.ts", "chunks of a peer's own snapshot and of the leader's are mixed", [

@@ -332,7 +332,7 @@ test.each([
 test("spawnCluster explains what to do with a class that has no module of its own", async () => {
   class Unlocated extends Locks {}
   for (const machine of [Unlocated, { module: Unlocated }]) {
-    await expect(spawnCluster({ machine } as never)).rejects.toThrow(/new URL.*simulateCluster/);
+    await expect(spawnCluster({ machine } as never)).rejects.toThrow("static module = import.meta.url");
   }
 });
 
