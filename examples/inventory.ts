@@ -1,16 +1,15 @@
 import { RaftError, Supervisor } from "flotilla";
-import type { Command, Query } from "./inventory-machine.ts";
+import Inventory from "./inventory-machine.ts";
 
 // Shows how a state machine refuses a command, and how a peer restarts from a snapshot.
-const machine = new URL("./inventory-machine.ts", import.meta.url);
-const supervisor = await Supervisor.start({ peers: 3, machine, snapshotEvery: 1_000 });
+const supervisor = await Supervisor.start({ peers: 3, machine: Inventory, snapshotEvery: 1_000 });
 try {
-  await supervisor.propose({ op: "receive", item: "bolt", count: 10 } satisfies Command);
-  const { result } = await supervisor.propose<number>({ op: "ship", item: "bolt", count: 4 } satisfies Command);
+  await supervisor.propose({ op: "receive", item: "bolt", count: 10 });
+  const { result } = await supervisor.propose({ op: "ship", item: "bolt", count: 4 });
   console.log(`${result} bolts are left`);
 
   try {
-    await supervisor.propose({ op: "ship", item: "bolt", count: 7 } satisfies Command);
+    await supervisor.propose({ op: "ship", item: "bolt", count: 7 });
   } catch (error) {
     // The command is committed, and `apply` threw this error on every peer.
     if (!(error instanceof RaftError) || error.code !== "ERR_MACHINE_THREW") throw error;
@@ -24,7 +23,7 @@ try {
   // The peer restores its snapshot and applies the entries after it.
   await leader.start();
   console.log("the old leader is back");
-  console.log(`${await supervisor.query<number>({ item: "bolt" } satisfies Query)} bolts are left`);
+  console.log(`${await supervisor.query({ item: "bolt" })} bolts are left`);
 } finally {
   await supervisor.stop();
 }

@@ -3,6 +3,7 @@ import Ledger, { type Command } from "./ledger-machine.ts";
 
 /** The next release of the ledger, for test-a-deploy.ts. It has the same rules, but counts cents instead of euros. */
 export default class LedgerInCents {
+  static module = import.meta.url;
   readonly durable = true;
   readonly version = 2;
   readonly appliesSince = 1;

@@ -4,6 +4,7 @@ export type Command = { readonly from: string; readonly to: string; readonly amo
 
 /** Accounts whose balances are in the peers' stores, not in memory. */
 export default class Ledger implements DurableStateMachine<Command, number, string, unknown> {
+  static module = import.meta.url;
   readonly durable = true;
   readonly version = 1;
 

@@ -1,12 +1,11 @@
 import { Supervisor } from "flotilla";
-import type { Command } from "./ledger-machine.ts";
+import Ledger from "./ledger-machine.ts";
 
 // Runs a state machine that keeps its state in the peers' stores.
-const machine = new URL("./ledger-machine.ts", import.meta.url);
-const supervisor = await Supervisor.start({ peers: 3, machine });
+const supervisor = await Supervisor.start({ peers: 3, machine: Ledger });
 try {
   const transfer = (from: string, to: string, amount: number) =>
-    supervisor.propose<number>({ from, to, amount } satisfies Command, { timeoutMs: 30_000 });
+    supervisor.propose({ from, to, amount }, { timeoutMs: 30_000 });
   await transfer("bank", "ann", 50);
   await transfer("ann", "bob", 20);
   // Bob has only 20. Ann does not get the 30 either.

@@ -3,6 +3,7 @@ import type { ApplyContext } from "flotilla";
 const FEE = 1;
 
 export default class Wallet {
+  static module = import.meta.url;
   version = 2;
   appliesSince = 1; // this code can still apply the commands of version 1
   state = { total: 0 };

@@ -70,10 +70,7 @@ describe("the example", () => {
     ["raft-on-disk.ts", /^d reads 30 lines, and the voters are a,b,c,d\n$/],
     ["check-history.ts", /^120 calls: ok\n$/],
     ["recording.ts", /^every step of every peer was as Raft demands\n$/],
-    [
-      "simulate.ts",
-      /^seed (\d+): the command .* entry \d+:\n.*The cause is the snapshot.*\nflotilla simulate .* --seeds \1\.\.\1 --for \d+ms/s,
-    ],
+    ["simulate.ts", /^3 seeds have passed\n$/],
     [
       "key-value.ts",
       /^of two, 1 sold apples\nthe log says: sold \nstock\/pears is 5, stock\/apples is gone\nstock\/pears 5\n$/,

@@ -30,7 +30,7 @@ it("simulate --page writes the first failure as a page", async () => {
   const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
   try {
     const file = join(folder, "failure.html");
-    const machine = ["--machine", "examples/tickets-machine.ts"];
+    const machine = ["--machine", "test/tools/testing/simulator/fixtures/tickets.ts"];
     expect(
       await simulateSeeds(["--seeds", "1..200", "--for", "10s", "--threads", "0", ...machine, "--page", file]),
     ).toBe(1);

@@ -73,7 +73,8 @@ it("compareResults: false accepts results that differ, but not states", async ()
 it("the command line prints what differs first, and then a short trace", async () => {
   const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
   try {
-    const args = "--no-solo --for 10s --threads 0 --trace 5 --machine examples/tickets-machine.ts";
+    const machine = "test/tools/testing/simulator/fixtures/tickets.ts";
+    const args = `--no-solo --for 10s --threads 0 --trace 5 --machine ${machine}`;
     expect(await simulateSeeds(args.split(" "))).toBe(1);
     const [what = "", , trace = ""] = write.mock.calls.join("").split("\n\n");
     expect(what).toMatch(
