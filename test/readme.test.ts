@@ -119,7 +119,7 @@ test("docs/runtime/testing.md shows a suite that runs here, and shows its state 
 
 test("the guide to state machines shows examples that other tests run, and overloads that one compiles", async () => {
   const [counter, overloads, ...others] = codeBlocks(await read("docs/runtime/state-machines.md"));
-  const shown = await Promise.all(["counter", "wallet", "ledger"].map((name) => read(`examples/${name}-machine.ts`)));
+  const shown = await Promise.all(["counter", "ledger"].map((name) => read(`examples/${name}-machine.ts`)));
   expect([counter, ...others]).toEqual(shown);
   expect((await read("test/package/types/overloads.test-d.ts")).replace(/^ {2}/gm, "")).toContain(overloads);
 });
@@ -189,7 +189,6 @@ test("the table of errors has every code, and no other", async () => {
 
 test.each([
   ["etcd/server.md", ["etcd.ts"]],
-  ["lab/tests.md", ["lab-rejoin.ts"]],
   ["runtime/page.md", ["live-page.ts"]],
   ["runtime/simulating.md", ["simulate.ts"]],
   ["objects/tutorial.md", ["tutorial/order.ts", "tutorial/order.test.ts", "tutorial/server.ts"]],

@@ -73,8 +73,8 @@ function isRefused(machine: Variant, earlier: Variant, text: string): Case {
 function cannotLoad(machine: Variant, earlier: Variant, text: string): Case {
   const failed = { code: expect.stringMatching(/^ERR_MACHINE_(THREW|MODULE)$/), message: saying(text) };
   const attached = {
-    page: "runtime/state-machines.md",
-    sentence: "Its `restore` and `migrate` run only when it takes over.",
+    page: "runtime/processes.md",
+    sentence: "The new release runs `restore` and `migrate` only when it takes over",
     outcome: { failed: { code: "ERR_STOPPED", cause: failed }, count: 2 },
   };
   return { machine, script: deployOver(earlier, "snapshot"), outcome: { failed, count: 2 }, except: { attached } };
@@ -104,8 +104,8 @@ export const MISTAKES: Record<string, readonly Case[]> = {
       outcome: { failed: OTHER_CODE, count: 2 },
       except: {
         attached: {
-          page: "runtime/state-machines.md",
-          sentence: "[A process that attaches](processes.md) may have other code.",
+          page: "runtime/processes.md",
+          sentence: "**With the same `version`**, changed code may attach",
           outcome: { failed: { code: "ERR_STOPPED", cause: OTHER_CODE }, count: 2 },
         },
       },
