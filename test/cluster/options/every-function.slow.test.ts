@@ -33,7 +33,7 @@ const NOT_OPTIONS = [
   /^(Engine|ClusterOf|SupervisorOf|SharedClusterOf|HostOf|PeerOf|SessionOf|TypedCalls|TypedWatches|ClusterFor|TestCluster|SimulatedCluster|StoreFixture|RecordSink|Model)\./,
   // Data. The ranges are also read while a command is applied, whose result must never change.
   /^(KeyValueMap|MemoryRecord)\.|^(StateReader|MemoryState|MemoryDisk|MachineTable|FrozenTable)\.\w+\(range\)/,
-  /\((info|timer|source|configuration|stored|message|completion|model|context|applied|failure)\)/,
+  /\((info|timer|source|configuration|stored|message|completion|model|context|applied|failure|report)\)/,
   /^runNemesis\(supervisor\)/,
   // The app's own objects, which may have any other properties.
   /^Dashboard\.\w+\((request|user)\)/,
