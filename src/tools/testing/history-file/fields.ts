@@ -6,11 +6,12 @@ import { invalidAt } from "./scanner.ts";
 
 /** The fields of calls, and those of Jepsen's events. */
 const FIELD_NAMES = [
-  ...["client", "op", "key", "value", "version", "expected", "ttlMs", "applied", "output"],
+  ...["client", "op", "key", "value", "version", "expected", "ttlMs", "expiresAt", "applied", "output"],
   ...["call", "return", "outcome"],
   ...["process", "type", "f", "time", "index"],
 ] as const;
-const NAMES: ReadonlySet<string> = new Set(FIELD_NAMES);
+/** The fields by their names in lower case. */
+const NAMES = new Map(FIELD_NAMES.map((name) => [name.toLowerCase(), name]));
 
 /** Jepsen's names for operations of the key-value map. */
 const SYNONYMS: Readonly<Record<string, string>> = { read: "get", write: "put" };
@@ -27,7 +28,7 @@ export type FieldName = (typeof FIELD_NAMES)[number];
 export interface HistoryItem {
   /** The line in which it begins, from 1. */
   readonly line: number;
-  /** By name, in lower case and without Clojure's colon. Unknown fields are left out. */
+  /** By name, whatever its case in the file, and without Clojure's colon. Unknown fields are left out. */
   readonly fields: Readonly<Partial<Record<FieldName, unknown>>>;
 }
 
@@ -35,14 +36,10 @@ export interface HistoryItem {
 export function toFields(entries: Iterable<readonly [name: string, value: unknown]>): HistoryItem["fields"] {
   const fields: Partial<Record<FieldName, unknown>> = {};
   for (const [name, value] of entries) {
-    const plain = name.replace(/^:/, "").toLowerCase();
-    if (isFieldName(plain) && (name === plain || fields[plain] === undefined)) fields[plain] = value;
+    const plain = NAMES.get(name.replace(/^:/, "").toLowerCase());
+    if (plain !== undefined && (name === plain || fields[plain] === undefined)) fields[plain] = value;
   }
   return fields;
-}
-
-function isFieldName(name: string): name is FieldName {
-  return NAMES.has(name);
 }
 
 /**
