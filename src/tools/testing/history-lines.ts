@@ -29,6 +29,7 @@ type Fields = Readonly<Partial<Record<CallField, unknown>>>;
  * - `expected`: the value that a `cas` expects; null means an absent key.
  * - `version`: for a `set` or `expire`, the expected version, or 0 for an absent key; if omitted, there is no condition.
  *   For a `get` that is `ok`, optionally the version that it read, or 0 for an absent key.
+ * - `expiresAt`: for a `get` with a `version`, optionally the deadline that it read; null means none.
  * - `applied`: whether a `cas`, `set` or `expire` took effect. Required if the outcome is `ok`.
  * - `output`: the value that a `get` read; null means an absent key. For a `cas` that was not applied, optionally the
  *   value that it found. For a `set`, optionally the key's version afterwards. For an `increment`, its result. Ignored
@@ -124,8 +125,8 @@ function outputFields({ op }: KeyValueInput, output: unknown): Fields {
     case "expire":
       return { applied: output };
     case "entry": {
-      const { value = null, version = 0 } = (output ?? {}) as { value?: unknown; version?: number };
-      return { output: value, version };
+      const { value = null, version = 0, expiresAt } = (output ?? {}) as Fields;
+      return { output: value, version, expiresAt };
     }
     case "set": {
       const { ok, version } = output as { ok: boolean; version?: number };

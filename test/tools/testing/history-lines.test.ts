@@ -105,8 +105,18 @@ describe("parseHistory", () => {
     const guide = await readFile(new URL("../../../docs/runtime/checking.md", import.meta.url), "utf8");
     const lines = /^```json\n(.*?)^```$/ms.exec(guide)?.[1] ?? "";
     const history = parseHistory(lines);
-    expect(history.map(({ outcome }) => outcome)).toEqual(["ok", "unknown", "ok", "ok", "failed", "ok", "ok"]);
-    expect(await checkLinearizable(history, keyValueModel)).toMatchObject({ verdict: "ok", operations: 6 });
+    expect(history.map(({ outcome }) => outcome)).toEqual([
+      "ok",
+      "unknown",
+      "ok",
+      "ok",
+      "failed",
+      "ok",
+      "ok",
+      "ok",
+      "ok",
+    ]);
+    expect(await checkLinearizable(history, keyValueModel)).toMatchObject({ verdict: "ok", operations: 8 });
   });
 
   test("reads the output of formatHistory", () => {

@@ -13,6 +13,7 @@ export type CallField =
   | "version"
   | "expected"
   | "ttlMs"
+  | "expiresAt"
   | "applied"
   | "output"
   | "call"
@@ -139,7 +140,11 @@ class CallReader {
     if ((version === 0) !== (value === null)) {
       throw this.#wrong("version", value === null ? "0 for an absent key" : "1 or more for a key that exists");
     }
-    return value === null ? null : { value, version };
+    if (value === null) return null;
+    const { expiresAt } = this.#fields;
+    if (expiresAt === undefined) return { value, version };
+    if (expiresAt === null || typeof expiresAt === "number") return { value, version, expiresAt };
+    throw this.#wrong("expiresAt", "milliseconds since 1970, or null for no deadline");
   }
 
   #version(name: "version" | "output"): number {

@@ -13,8 +13,8 @@ export interface KeyState {
   readonly except?: readonly number[];
   /** For an absent key: a version that it has reached before. Default 0. */
   readonly deleted?: number;
-  /** Present if the key may expire; see expiring-key.ts. */
-  readonly hasDeadline?: true;
+  /** Present if the key may expire; see expiring-key.ts. It is the `expiresAt` once an operation has revealed that. */
+  readonly deadline?: number | "unread";
   /** The other states that the key may have instead. Default: none. */
   readonly or?: readonly KeyState[];
 }
@@ -51,8 +51,8 @@ export function withoutVersion(state: KeyState, version: number, cap: number): K
   return { ...atLeast(state.value, state.version, except, cap), ...deadlineOf(state) };
 }
 
-function deadlineOf({ hasDeadline }: KeyState): Pick<KeyState, "hasDeadline"> | undefined {
-  return hasDeadline && { hasDeadline };
+function deadlineOf({ deadline }: KeyState): Pick<KeyState, "deadline"> | undefined {
+  return deadline === undefined ? undefined : { deadline };
 }
 
 /** A string that is equal for states that allow the same versions. */

@@ -2,7 +2,7 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import type { KeyValueWrite } from "../../../cluster/kv/map/key-value-types.ts";
 import { inspectShort } from "../inspect-short.ts";
-import { stepPossible, withDeadline } from "./expiring-key.ts";
+import { stepPossible, withDeadline, withExpiresAt } from "./expiring-key.ts";
 import {
   ABSENT,
   afterDelete,
@@ -23,7 +23,8 @@ export type KeyValueInput = KeyValueWrite | { readonly op: "entry"; readonly key
 /**
  * The output of an operation on a key:
  * - `get`: the value; null or undefined if the key is absent.
- * - `entry`: an object with `value` and `version`; null or undefined if the key is absent.
+ * - `entry`: an object with `value` and `version`, and optionally `expiresAt`, which is null for a key without a
+ *   deadline. Null or undefined if the key is absent.
  * - `cas`: an object with the boolean `swapped`. If that is false, it may also have the `value` that was found instead.
  * - `set`: an object with the boolean `ok`, and optionally the key's `version` afterwards.
  * - `increment`: the sum.
@@ -42,12 +43,16 @@ type Operation = ModelOperation<KeyValueInput, KeyValueOutput>;
  * version differs from the key's changes nothing. Each write raises the version by 1. A new entry may begin at any
  * version above those that its key has had.
  *
- * A key with a deadline may expire at any moment, and then stays absent. The model does not check when that happens.
+ * A key with a deadline may expire at any moment, and then stays absent. The model does not check when that happens,
+ * since a history does not show the cluster's clock. It checks that `expiresAt` changes only if a write replaces it.
  */
 export const keyValueModel: Model<KeyState, KeyValueInput, KeyValueOutput> = {
   name: "key-value",
   init: () => ABSENT,
-  step: (cell, input, output) => stepKey(cell, input, output, Number.POSITIVE_INFINITY),
+  step(state, input, output) {
+    const cap = Number.POSITIVE_INFINITY;
+    return stepPossible(state, (cell) => stepCell(cell, input, output, cap), cellKey, cap);
+  },
   partition: ({ key }) => key,
   stateKey: cellKey,
   describe: describeKeyValue,
@@ -63,10 +68,14 @@ export function beginningWith<State, Input, Output>(model: Model<State, Input, O
 }
 
 function cellKey(cell: KeyState): string {
-  const { value, hasDeadline, or } = cell;
-  if (hasDeadline || or) return JSON.stringify([versionsKey(cell), valueKey(value), hasDeadline, or?.map(cellKey)]);
-  if (value instanceof Prefix) return `${versionsKey(cell)} prefix ${value.key}`;
-  return `${versionsKey(cell)} ${value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value)}`;
+  const { value, deadline, or } = cell;
+  const key = `${versionsKey(cell)} ${foldedKey(value)}`;
+  return deadline === undefined && or === undefined ? key : JSON.stringify([key, deadline, or?.map(cellKey)]);
+}
+
+function foldedKey(value: unknown): string {
+  if (value instanceof Prefix) return `prefix ${value.key}`;
+  return value instanceof Unseen ? `unseen ${value.isText}` : valueKey(value);
 }
 
 /** Whether the value of a key equals a value in the history. An {@link Unseen} value never does. */
@@ -95,10 +104,11 @@ function seenSet(output: unknown): { readonly ok: boolean; readonly version: num
   throw unexpected("set", "{ ok: true, version: 1 }", output);
 }
 
-function seenEntry(output: unknown): KeyState {
+function seenEntry(output: unknown): KeyState & { readonly expiresAt?: number | null | undefined } {
   if (output === null || output === undefined) return ABSENT;
   if (isObject(output) && "value" in output && "version" in output && isVersion(output.version)) {
-    return { value: output.value ?? null, version: output.version };
+    const { expiresAt } = output as { readonly expiresAt?: number | null };
+    if (Number.isFinite(expiresAt ?? 0)) return { value: output.value ?? null, version: output.version, expiresAt };
   }
   throw unexpected("entry", '{ value: "v", version: 1 }', output);
 }
@@ -117,19 +127,21 @@ function written(value: unknown): unknown {
   throw new RaftError("ERR_INVALID_HISTORY", "expected a value to write, got null, which stands for an absent key");
 }
 
-/** {@link stepCell} for a key that may have a deadline. */
-function stepKey(
-  state: KeyState,
-  input: KeyValueInput,
-  output: OrUnknown<KeyValueOutput>,
-  cap: number,
-): KeyState | undefined {
-  return stepPossible(state, (cell) => stepCell(cell, input, output, cap), cellKey, cap);
+/** The deadline that an operation gives its key, if it sets one at all. */
+function deadlineAfter(input: KeyValueInput): KeyState["deadline"] {
+  const { ttlMs } = input as { readonly ttlMs?: unknown };
+  if (ttlMs === (input.op === "expire" ? null : undefined)) return undefined;
+  if (typeof ttlMs === "number" && ttlMs > 0) return "unread";
+  throw invalidField(input.op, "ttlMs", "milliseconds above 0", ttlMs);
 }
 
-/** Whether an operation gives its key a deadline, if it sets one at all. */
-function hasTtl(input: KeyValueInput): boolean {
-  return "ttlMs" in input && typeof input.ttlMs === "number";
+function amountOf({ op, by }: KeyValueInput & { op: "increment" }): number {
+  if (Number.isSafeInteger(by)) return by;
+  throw invalidField(op, "by", "a safe integer", by);
+}
+
+function invalidField(op: string, field: string, expected: string, value: unknown): RaftError {
+  return new RaftError("ERR_INVALID_HISTORY", `${op}: ${field}: expected ${expected}, got ${inspectShort(value)}`);
 }
 
 /**
@@ -142,16 +154,18 @@ function stepCell(
   output: OrUnknown<KeyValueOutput>,
   cap: number,
 ): KeyState | undefined {
-  const { value, hasDeadline } = cell;
+  const { value, deadline } = cell;
+  const asked = deadlineAfter(input);
   const keepsDeadline = value !== null && (input.op === "append" || input.op === "increment");
-  const put = (next: unknown) => withDeadline(afterWrite(cell, next, cap), keepsDeadline ? hasDeadline : hasTtl(input));
+  const put = (next: unknown) => withDeadline(afterWrite(cell, next, cap), keepsDeadline ? deadline : asked);
   switch (input.op) {
     case "get":
       return output === UNKNOWN || isSame(value, output) ? cell : undefined;
     case "entry": {
       if (output === UNKNOWN) return cell;
       const seen = seenEntry(output);
-      return isSame(value, seen.value) ? withVersion(cell, seen.version) : undefined;
+      const fitting = isSame(value, seen.value) ? withVersion(cell, seen.version) : undefined;
+      return fitting && withExpiresAt(fitting, seen.expiresAt);
     }
     case "put":
       return put(written(input.value));
@@ -164,7 +178,9 @@ function stepCell(
       if (value instanceof Unseen && value.isText) return put(value);
       return output === UNKNOWN ? cell : undefined;
     case "increment": {
-      const sum = Number.isSafeInteger(value ?? 0) ? Number(value) + input.by : Number.NaN;
+      const by = amountOf(input);
+      if (output !== UNKNOWN && typeof output !== "number") throw unexpected("increment", "1", output);
+      const sum = Number.isSafeInteger(value ?? 0) ? Number(value) + by : Number.NaN;
       if (!Number.isSafeInteger(sum)) return output === UNKNOWN ? cell : undefined;
       return output === UNKNOWN || output === sum ? put(sum) : undefined;
     }
@@ -194,7 +210,7 @@ function stepSet(
 ): KeyState | undefined {
   const { value, version } = input;
   const fitting = version === undefined ? cell : withVersion(cell, version);
-  const applied = fitting && withDeadline(afterWrite(fitting, written(value), cap), hasTtl(input));
+  const applied = fitting && withDeadline(afterWrite(fitting, written(value), cap), deadlineAfter(input));
   if (output === UNKNOWN) return applied ?? cell;
   const seen = seenSet(output);
   const next = seen.ok ? applied : version === undefined ? undefined : withoutVersion(cell, version, cap);
@@ -210,7 +226,7 @@ function stepExpire(
 ): KeyState | undefined {
   const { version } = input;
   const fitting = cell.value === null ? undefined : version === undefined ? cell : withVersion(cell, version);
-  const applied = fitting && withDeadline(fitting, hasTtl(input));
+  const applied = fitting && withDeadline(fitting, deadlineAfter(input));
   if (output === UNKNOWN) return applied ?? cell;
   if (typeof output !== "boolean") throw unexpected("expire", "true", output);
   if (output) return applied;
@@ -239,15 +255,14 @@ const UNSEEN_OTHER = new Unseen(false);
  * reads or expects, the exact value does not matter: the same operations will succeed and fail. All such values form
  * one state. Of the many orders in which appends of unknown outcome may have run, the search then tries only those that
  * can explain what was read. Every other string is a {@link Prefix}, since the search keeps each state that it reaches.
+ * An `increment` can turn a number into any other, so beside one, all numbers stay distinct.
  *
  * A version only grows, also across a deletion. So all versions above the highest that the history reads or expects
  * are equivalent. If the history mentions no version, all versions are.
  */
 function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueInput, KeyValueOutput> {
-  const { texts, others, highestVersion, needsUnseen } = survey(operations);
+  const { texts, others, highestVersion, hasIncrements, needsUnseen } = survey(operations);
   const cap = highestVersion + 1;
-  if (operations.some(({ input }) => input.op === "increment" || input.op === "expire" || hasTtl(input)))
-    return withoutFolding(cap);
   const empty = Prefix.empty(texts);
   // A text with which the next one begins contains nothing that the next one lacks.
   const longest = texts.filter((text, at) => texts[at + 1]?.slice(0, text.length) !== text);
@@ -255,44 +270,38 @@ function narrowKeyValue(operations: readonly Operation[]): NarrowModel<KeyValueI
   const fold = (value: unknown): unknown => {
     if (value === null || value === undefined || value instanceof Unseen || value instanceof Prefix) return value;
     if (typeof value === "string") return empty.followedBy(value) ?? UNSEEN_TEXT;
-    return others.has(valueKey(value)) ? value : UNSEEN_OTHER;
+    return (hasIncrements && typeof value === "number") || others.has(valueKey(value)) ? value : UNSEEN_OTHER;
+  };
+  const stepFolded = (cell: KeyState, input: KeyValueInput, output: OrUnknown<KeyValueOutput>) => {
+    const next = stepCell(cell, input, output, cap);
+    if (next === undefined) return undefined;
+    const value = fold(next.value);
+    // A write that may never have taken effect, and whose value no operation needs, is not worth trying.
+    if (output === UNKNOWN && value instanceof Unseen && !needsUnseen) return undefined;
+    return value === next.value ? next : { ...next, value };
   };
   return {
     ...keyValueModel,
-    step(state, input, output) {
-      const next = stepCell(state as KeyState, input, output, cap);
-      if (next === undefined) return undefined;
-      const value = fold(next.value);
-      // A write that may never have taken effect, and whose value no operation needs, is not worth trying.
-      if (output === UNKNOWN && value instanceof Unseen && !needsUnseen) return undefined;
-      return value === next.value ? next : { ...next, value };
-    },
+    step: (state, input, output) =>
+      stepPossible(state as KeyState, (cell) => stepFolded(cell, input, output), cellKey, cap),
     stateKey: (state) => cellKey(state as KeyState),
     effectKey(input) {
       const { op } = input;
-      if (op === "get" || op === "entry" || op === "increment" || op === "expire") return undefined;
+      if (op === "get" || op === "entry") return undefined;
       if (op === "delete") return op;
+      const kind = `${op} ${deadlineAfter(input)}`;
+      if (op === "increment") return `${kind} ${amountOf(input)}`;
+      if (op === "expire") return `${kind} ${input.version}`;
       if (op === "append") {
-        if (longest.some((text) => text.includes(input.value))) return `append ${valueKey(input.value)}`;
-        return needsUnseen ? "append unseen" : undefined;
+        if (longest.some((text) => text.includes(input.value))) return `${kind} ${valueKey(input.value)}`;
+        return needsUnseen ? `${kind} unseen` : undefined;
       }
       const value = fold(input.value);
       if (value instanceof Unseen && !needsUnseen) return undefined;
-      const after = cellKey({ value, version: 0 });
+      const after = `${deadlineAfter(input)} ${foldedKey(value)}`;
       if (op === "cas") return `cas ${valueKey(input.expected ?? null)} ${after}`;
       return op === "set" && input.version !== undefined ? `set ${input.version} ${after}` : `put ${after}`;
     },
-  };
-}
-
-/** The model for a key with a counter or a deadline, any of whose values may matter. Only the durations do not. */
-function withoutFolding(cap: number): NarrowModel<KeyValueInput, KeyValueOutput> {
-  return {
-    ...keyValueModel,
-    step: (state, input, output) => stepKey(state as KeyState, input, output, cap),
-    stateKey: (state) => cellKey(state as KeyState),
-    effectKey: (input) =>
-      input.op === "get" || input.op === "entry" ? undefined : valueKey({ ...input, ttlMs: hasTtl(input) }),
   };
 }
 
@@ -303,6 +312,7 @@ interface Survey {
   readonly others: ReadonlySet<string>;
   /** The highest version that is read, reported or expected; 0 if there is none. */
   readonly highestVersion: number;
+  readonly hasIncrements: boolean;
   /** Whether an unseen value may be needed to explain an output that no absent key and no known string explains. */
   readonly needsUnseen: boolean;
 }
@@ -312,6 +322,8 @@ function survey(operations: readonly Operation[]): Survey {
   const others = new Set<string>();
   let hasSilentCas = false;
   let hasAppends = false;
+  let hasIncrements = false;
+  let hasExpiry = false;
   let writesNonStrings = false;
   let hasVersions = false;
   let highestVersion = 0;
@@ -319,12 +331,9 @@ function survey(operations: readonly Operation[]): Survey {
     if (typeof value === "string") texts.add(value);
     else if (value !== null && value !== undefined) others.add(valueKey(value));
   };
-  const seeVersion = (version: number | undefined) => {
+  const seeVersion = (op: string, version: number | undefined) => {
     if (version === undefined) return;
-    if (!isVersion(version)) {
-      const message = `set: version: expected a whole number, 0 for an absent key, got ${inspectShort(version)}`;
-      throw new RaftError("ERR_INVALID_HISTORY", message);
-    }
+    if (!isVersion(version)) throw invalidField(op, "version", "a whole number, 0 for an absent key", version);
     hasVersions = true;
     highestVersion = Math.max(highestVersion, version);
   };
@@ -336,7 +345,7 @@ function survey(operations: readonly Operation[]): Survey {
       case "entry":
         if (output === UNKNOWN) break;
         see(seenEntry(output).value);
-        seeVersion(seenEntry(output).version);
+        seeVersion(input.op, seenEntry(output).version);
         break;
       case "cas": {
         see(input.expected);
@@ -347,29 +356,33 @@ function survey(operations: readonly Operation[]): Survey {
         break;
       }
       case "set":
-        seeVersion(input.version);
-        if (output !== UNKNOWN) seeVersion(seenSet(output).version);
+        seeVersion(input.op, input.version);
+        if (output !== UNKNOWN) seeVersion(input.op, seenSet(output).version);
         break;
       case "expire":
-        seeVersion(input.version);
+        seeVersion(input.op, input.version);
         break;
       case "append":
         hasAppends = true;
         break;
+      case "increment":
+        hasIncrements = true;
+        break;
       default:
     }
+    hasExpiry ||= input.op === "expire" || deadlineAfter(input) !== undefined;
     const writes = input.op === "put" || input.op === "set" || input.op === "cas";
     if (writes && typeof input.value !== "string") writesNonStrings = true;
   }
   // An unseen write may explain a version, a `cas` that failed without saying what it found, and an `append` that
-  // succeeded, since that needs a string and not, say, a number.
-  const needsUnseen = hasVersions || hasSilentCas || (hasAppends && writesNonStrings);
-  return { texts: [...texts].sort(), others, highestVersion, needsUnseen };
+  // succeeded, since that needs a string and not, say, a number. Its expiry may explain an absent key.
+  const needsUnseen = hasVersions || hasSilentCas || hasExpiry || (hasAppends && writesNonStrings);
+  return { texts: [...texts].sort(), others, highestVersion, hasIncrements, needsUnseen };
 }
 
 function describeKeyValue(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
   const text = describeOperation(input, output);
-  return "ttlMs" in input && hasTtl(input) ? `${text} (ttlMs ${input.ttlMs})` : text;
+  return "ttlMs" in input && typeof input.ttlMs === "number" ? `${text} (ttlMs ${input.ttlMs})` : text;
 }
 
 function describeOperation(input: KeyValueInput, output: OrUnknown<KeyValueOutput>): string {
@@ -380,8 +393,9 @@ function describeOperation(input: KeyValueInput, output: OrUnknown<KeyValueOutpu
       return `get ${key}${output === UNKNOWN ? "" : ` → ${show(output)}`}`;
     case "entry": {
       if (output === UNKNOWN) return `get ${key}`;
-      const { value, version } = seenEntry(output);
-      return `get ${key} → ${show(value)}, version ${version}`;
+      const { value, version, expiresAt } = seenEntry(output);
+      const text = `get ${key} → ${show(value)}, version ${version}`;
+      return expiresAt === undefined ? text : `${text}, expiresAt ${expiresAt}`;
     }
     case "put":
     case "append":
@@ -389,7 +403,8 @@ function describeOperation(input: KeyValueInput, output: OrUnknown<KeyValueOutpu
     case "increment":
       return `increment ${key} by ${input.by}${output === UNKNOWN ? "" : ` → ${show(output)}`}`;
     case "expire": {
-      const text = `expire ${key}${input.ttlMs === null ? " never" : ""}`;
+      const at = input.version === undefined ? "" : ` at version ${input.version}`;
+      const text = `expire ${key}${input.ttlMs === null ? " never" : ""}${at}`;
       return output === UNKNOWN ? text : `${text} → ${output ? "done" : "not done"}`;
     }
     case "set": {

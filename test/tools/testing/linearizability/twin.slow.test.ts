@@ -11,6 +11,19 @@ type Call = Operation<KeyValueInput, unknown>;
 
 const PLAIN = ["get", "get", "get", "put", "append", "append", "cas", "delete"] as const;
 const VERSIONED = ["get", "entry", "entry", "put", "set", "set", "set", "append", "cas", "delete"] as const;
+const TIMED = [
+  "get",
+  "get",
+  "get",
+  "entry",
+  "put",
+  "set",
+  "append",
+  "cas",
+  "increment",
+  "increment",
+  "expire",
+] as const;
 
 /** A few overlapping calls with few distinct values. Most outputs fit some order, but the times may not allow it. */
 function randomHistory(seed: number, kinds: readonly KeyValueInput["op"][]): Call[] {
@@ -32,13 +45,19 @@ function randomHistory(seed: number, kinds: readonly KeyValueInput["op"][]): Cal
     if (op === "append") return { op, key, value: texts[below(3)] ?? "a" };
     if (op === "put") return { op, key, value: value() };
     if (op === "set") return { op, key, value: value(), ...(random() < 0.8 ? { version: below(4) } : {}) };
-    if (op === "increment") return { op, key, by: 1, ...(random() < 0.5 && { ttlMs: 1 }) };
+    if (op === "increment") return { op, key, by: 1 };
     if (op === "expire") return { op, key, ttlMs: random() < 0.5 ? 1 : null };
     return { op, key, expected: random() < 0.3 ? undefined : value(), value: value() };
   };
+  const withTtl = (input: KeyValueInput): KeyValueInput =>
+    ("value" in input || "by" in input) && random() < 0.5 ? { ...input, ttlMs: 1 } : input;
+  const hasDeadlines = kinds.includes("expire");
   const spread = 2 + below(6);
   return Array.from({ length: 3 + below(5) }, (_, at): Call => {
-    const input = commandOn(random() < 0.9 ? "k" : "l");
+    const key = random() < 0.9 ? "k" : "l";
+    const input = hasDeadlines ? withTtl(commandOn(key)) : commandOn(key);
+    // Some of these keys have no deadline, which makes the history illegal.
+    if (hasDeadlines && random() < 0.25) apply({ op: "delete", key });
     const isUnknown = random() < 0.3;
     const call = at + below(spread);
     const common = { client: at, input, call };
@@ -57,6 +76,8 @@ function randomHistory(seed: number, kinds: readonly KeyValueInput["op"][]): Cal
       if (isWrong) return random() < 0.5 ? { ok: !ok } : { ok, version: below(4) };
       return random() < 0.5 ? { ok } : { ok, version };
     }
+    if (input.op === "increment") return isWrong ? 1 + below(3) : (told ?? 1);
+    if (input.op === "expire") return isWrong ? !told : told;
     if (input.op !== "cas") return undefined;
     const { swapped, value: instead } = told as { swapped: boolean; value: unknown };
     if (isWrong) return { swapped: !swapped };
@@ -65,11 +86,12 @@ function randomHistory(seed: number, kinds: readonly KeyValueInput["op"][]): Cal
 }
 
 test.each([
-  ["values", PLAIN],
-  ["values and versions", VERSIONED],
-])("decides 10,000 small histories of %s in the same way as a checker that tries every order", async (_, kinds) => {
+  [10_000, "values", PLAIN],
+  [10_000, "values and versions", VERSIONED],
+  [2_500, "counters and deadlines", TIMED],
+])("decides %i small histories of %s in the same way as a checker that tries every order", async (count, _, kinds) => {
   const verdicts = { ok: 0, illegal: 0, undecided: 0 };
-  for (let seed = 0; seed < 10_000; seed++) {
+  for (let seed = 0; seed < count; seed++) {
     const history = randomHistory(seed, kinds);
     if (!history.some(({ outcome }) => outcome === "ok")) continue;
     const result = await checkLinearizable(history, keyValueModel);
@@ -93,7 +115,7 @@ test.each([
     }
   }
   // Both verdicts are frequent.
-  expect(verdicts.ok).toBeGreaterThan(2_000);
-  expect(verdicts.illegal).toBeGreaterThan(2_000);
+  expect(verdicts.ok).toBeGreaterThan(count / 5);
+  expect(verdicts.illegal).toBeGreaterThan(count / 5);
   expect(verdicts.undecided).toBe(0);
 });
