@@ -70,7 +70,9 @@ export class KvClients {
     const { faults } = this.#lab.cluster;
     if (reach !== undefined) await faults.client(name, reach);
     else if (this.#isUnreliable) await faults.client(name, { drop: 0.1, delayMs: [0, 26] });
-    return new VersionedCaller(name, new KvClient(this.#lab.cluster, { name }), this.#history);
+    // With `via`, no read is answered from the cache. Otherwise one could pass although the peers have lost its value.
+    const kv = new KvClient(this.#lab.cluster, { name, via: this.#lab.ids });
+    return new VersionedCaller(name, kv, this.#history);
   }
 
   /** Checks the history. @throws LabError if it is not linearizable, or if that is not decided in time. */
