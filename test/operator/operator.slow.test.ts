@@ -15,7 +15,7 @@ import { drawPlan } from "./fixtures/plan.ts";
 //
 // 1. Every call settles (calls.ts), and every error has a code that is documented for it (error-codes.ts).
 // 2. A call that succeeds has its effect (operations.ts), and no sound store is called damaged (app.ts).
-// 3. No acknowledged write is lost or applied twice, on any peer or in a later backup (writes.ts).
+// 3. No acknowledged write is lost or applied twice, on any peer or in a later backup, and no read is stale (writes.ts).
 // 4. Once the faults end, the cluster becomes healthy by itself (at-rest.ts), with a number of voters that the outcomes
 //    of the calls allow (voter-count.ts).
 // 5. No replay of a user's state machine is said to differ.

@@ -8,10 +8,14 @@ import { sleep, until } from "./load.ts";
 const SESSIONS = 20;
 const PLAIN = 5;
 const KEYS = 50;
+/** The keys below these numbers hold counters, and get deadlines. */
+const [COUNTERS, EXPIRING] = [10, 20];
+/** Keys expire before their next call, or survive many. */
+const MAX_TTL_MS = 300;
 const MAX_PAUSE_MS = 40;
 /** The shortest and the longest time-out of a call. With short ones, some clients give up while there is no leader. */
 const TIMEOUT_MS = [200, 3_000] as const;
-/** The ways to read a value. All of them must be linearizable. */
+/** The ways to read a value. All of them must be linearizable. The first may be answered from the cache. */
 const READS: readonly Pick<KvReadOptions, "consistency">[] = [
   { consistency: "linearizable" },
   { consistency: "lease" },
@@ -72,7 +76,7 @@ export class ChaosClients {
     const live = async (client: Client) => {
       try {
         while (!isStopping) {
-          await this.#call(history, client, this.#draw(client, `${prefix}${Math.floor(this.#random() * KEYS)}`));
+          await this.#call(history, client, this.#draw(client, prefix));
           await sleep(this.#random() * this.#maxPauseMs);
         }
       } finally {
@@ -99,11 +103,28 @@ export class ChaosClients {
     }
   }
 
+  #draw(client: Client, prefix: string): KeyValueInput {
+    const number = Math.floor(this.#random() * KEYS);
+    const key = `${prefix}${number}`;
+    const input = number < COUNTERS ? this.#drawOnCounter(key) : this.#drawOnText(client, key);
+    if (number >= EXPIRING || input.op === "get" || input.op === "entry" || input.op === "delete") return input;
+    const ttlMs = this.#random() < 0.5 ? 1 + Math.floor(this.#random() * MAX_TTL_MS) : undefined;
+    if (this.#random() < 0.15) return { op: "expire", key, ttlMs: ttlMs ?? null };
+    return ttlMs === undefined ? input : { ...input, ttlMs };
+  }
+
+  #drawOnCounter(key: string): KeyValueInput {
+    const kind = this.#random();
+    if (kind < 0.25) return { op: "get", key };
+    if (kind < 0.5) return { op: "entry", key };
+    return kind < 0.95 ? { op: "increment", key, by: 1 } : { op: "delete", key };
+  }
+
   /**
-   * Draws the next call. All values are different, so that each read shows which write it has seen. Some calls replace
+   * All values are different, so that each read shows which write it has seen. Some calls replace
    * the texts, which would otherwise grow long.
    */
-  #draw({ seen, versions }: Client, key: string): KeyValueInput {
+  #drawOnText({ seen, versions }: Client, key: string): KeyValueInput {
     const kind = this.#random();
     if (kind < 0.2) return { op: "get", key };
     if (kind < 0.4) return { op: "entry", key };
@@ -120,7 +141,8 @@ export class ChaosClients {
     const timeoutMs = min + this.#random() * (max - min);
     const read = READS[Math.floor(this.#random() * READS.length)] ?? {};
     try {
-      const output = await history.record(client.name, input, () => client.perform(input, timeoutMs, read));
+      const perform = async () => asRecorded(input, await client.perform(input, timeoutMs, read));
+      const output = await history.record(client.name, input, perform);
       client.seen.set(input.key, valueAfter(input, output));
       const version = versionAfter(input, output);
       if (version === undefined) client.versions.delete(input.key);
@@ -135,6 +157,11 @@ export class ChaosClients {
 /** Also recognizes errors of the built package, which has a class of its own. */
 function isRaftError(error: unknown): error is RaftError {
   return error instanceof Error && error.name === "RaftError";
+}
+
+/** The model checks that an entry has no deadline only if its `expiresAt` is null. */
+function asRecorded({ op }: KeyValueInput, output: unknown): unknown {
+  return op === "entry" && output ? { expiresAt: null, ...output } : output;
 }
 
 /** The value at the key after a call. Unknown after an `append`, which returns only a length. */
@@ -172,15 +199,15 @@ export function inSession(client: KvClient): Perform {
       case "entry":
         return client.get(key, { ...read, timeoutMs });
       case "put":
-        return client.put(key, input.value, { timeoutMs });
+        return client.put(key, input.value, { ttlMs: input.ttlMs, timeoutMs });
       case "set":
-        return client.put(key, input.value, { version: input.version ?? 0, timeoutMs });
+        return client.put(key, input.value, { version: input.version ?? 0, ttlMs: input.ttlMs, timeoutMs });
       case "append":
-        return client.append(key, input.value, { timeoutMs });
+        return client.append(key, input.value, { ttlMs: input.ttlMs, timeoutMs });
       case "delete":
         return client.delete(key, { timeoutMs });
       case "cas":
-        return client.cas(key, input.expected, input.value, { timeoutMs });
+        return client.cas(key, input.expected, input.value, { ttlMs: input.ttlMs, timeoutMs });
       case "increment":
         return client.increment(key, input.by, { ttlMs: input.ttlMs, timeoutMs });
       case "expire":

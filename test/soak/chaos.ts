@@ -17,6 +17,8 @@ const PEERS = 5;
 const ROUND_MS = 60_000;
 /** Small, so that followers are sometimes so far behind that they need a snapshot. */
 const SNAPSHOT_EVERY = 200;
+/** Each round has this many calls before its first fault, since a fault keeps reads from the cache. */
+const CALM_CALLS = 1_000;
 const CHECK_TIMEOUT_MS = 300_000;
 const LOCAL = { consistency: "local", timeoutMs: 60_000 } as const;
 
@@ -62,8 +64,9 @@ export async function chaos({ minutes, seed, dist, out, durable }: TimedSoakOpti
         clients: clients.disturbed,
         forMs,
       });
-      const from = performance.now();
       const load = clients.run(history, `${round}/`);
+      await until("the calls before the faults are made", () => history.operations.length >= CALM_CALLS);
+      const from = performance.now();
       await runNemesis(supervisor, steps, {
         onFault: (fault) => count(faults, fault.kind === "partition" ? `partition: ${fault.shape}` : fault.kind),
       });
