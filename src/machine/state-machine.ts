@@ -127,7 +127,7 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
  * depth, so a change of one throws. A start is refused with `ERR_MACHINE_MODULE` if the class has a `#private` field,
  * or a field that cannot be frozen, such as a `Map`. Move that into `state`, or a constant out of the class.
  *
- * A peer does nothing else while it encodes `state`, which takes about 25 ms per MB. Beyond 2 MB that risks an election:
+ * A peer does nothing else while it encodes `state`, which takes 35 to 50 ms per MB. Beyond 2 MB that risks an election:
  * use a {@link DurableStateMachine}, or a {@link StateMachine} whose `snapshot` is a generator.
  */
 export interface SimpleStateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown>

@@ -324,8 +324,8 @@ const SNAPSHOTS: readonly Mutant[] = [
     "this.#cells = cells; this.#index = index; this.#history = this.#history.emptyAfter(index);",
   ]),
   mutant("cluster/kv/map/key-value.ts", "a snapshot contains later writes", [
-    "return chunks(this.#cells.all(), { count, index: this.#index, deletedVersion });",
-    "const cells = this.#cells; return { [Symbol.iterator]: () => chunks(cells.all(), { count: cells.size, index: this.#index, deletedVersion })[Symbol.iterator]() };",
+    "return chunks(this.#cells.all(), { count, index: this.#index, deletedVersion, expiredAt });",
+    "const cells = this.#cells; return { [Symbol.iterator]: () => chunks(cells.all(), { count: cells.size, index: this.#index, deletedVersion, expiredAt })[Symbol.iterator]() };",
   ]),
   mutant("cluster/kv/map/memory-cells.ts", "a removed key reappears if its value was stored as bytes", [
     "this.#place(found, REMOVED, 0);",

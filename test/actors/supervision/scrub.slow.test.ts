@@ -180,7 +180,8 @@ describe("a state machine that diverges", () => {
 
   it("is found by inspect --compare, which changes nothing", async () => {
     const directory = temporaryFolder();
-    const supervisor = await startCluster({ machine: DIVERGING, directory });
+    // An idle peer's snapshot would precede the change of its state.
+    const supervisor = await startCluster({ machine: DIVERGING, directory, snapshotEvery: 0 });
     await allFollow(supervisor);
     const { index } = await supervisor.propose("one");
     await expect(compare(directory)).rejects.toThrow("is running");
@@ -188,7 +189,7 @@ describe("a state machine that diverges", () => {
     // A peer that lags could be sent the diverged snapshot.
     for (const each of supervisor.peers) await applied(each, index);
     await peer.query("extra", LOCAL);
-    await peer.snapshot();
+    for (const each of supervisor.peers) await each.snapshot();
     await supervisor.stop();
     const before = readFileSync(join(directory, "p2", "data.mdb"));
     const peers = [{ outcome: "sound" }, { peer: "p2", outcome: "diverged" }, { outcome: "sound" }];

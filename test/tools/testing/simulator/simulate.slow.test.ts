@@ -75,7 +75,11 @@ describe("simulate", { timeout: 300_000 }, () => {
     const options = { machine, forMs: 8_000, threads: 0, solo: false };
     const reductions = [];
     for (let seed = 1; seed <= 40 && reductions.length < 5; seed++) {
-      const [failure] = (await reportOf({ ...options, seeds: [seed, seed] })).failures;
+      // Under heavy faults, a single seed may answer too few calls to show the state.
+      const report = await reportOf({ ...options, seeds: [seed, seed] }).catch((error: Error) => {
+        expect(error.message).toContain("no verdict");
+      });
+      const failure = report?.failures[0];
       if (failure === undefined) continue;
       reductions.push(failure.reduction);
       const { reduction, result, replay, trace } = failure;
