@@ -45,12 +45,13 @@ describe("parseOptions", () => {
       repair: true,
       logger: undefined,
     };
-    expect(parseOptions()).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
+    const derived = { defersVerification: true, maxElectionBackoff: 5, spacesSnapshots: true };
+    expect(parseOptions()).toStrictEqual({ ...defaults, ...derived });
     const names = Object.keys(defaults).map((name) => (name === "cacheBytes" ? "logCacheBytes" : name));
     const unset = Object.fromEntries(
       names.filter((name) => !name.startsWith("director")).map((name) => [name, undefined]),
     );
-    expect(parseOptions(unset)).toStrictEqual({ ...defaults, defersVerification: true, maxElectionBackoff: 5 });
+    expect(parseOptions(unset)).toStrictEqual({ ...defaults, ...derived });
   });
 
   test("keeps the given values", () => {
