@@ -83,11 +83,17 @@ export function machineScenario(
         return;
       }
       const operations = world.history.operations as readonly Operation<KeyValueInput, unknown>[];
-      await checkHistory<unknown, KeyValueInput, unknown>(operations, keyValueModel, (violations) =>
+      await checkHistory<unknown, KeyValueInput, unknown>(operations.map(withWholeEntry), keyValueModel, (violations) =>
         more.watcher?.illegal?.(violations),
       );
     },
   };
+}
+
+/** The map omits the `expiresAt` of a key without a deadline. The model checks that only if it is null. */
+function withWholeEntry(operation: Operation<KeyValueInput, unknown>): typeof operation {
+  const { input, output } = operation;
+  return input.op === "entry" && output ? { ...operation, output: { expiresAt: null, ...output } } : operation;
 }
 
 /** Runs a workload's queries and its `check` on all replicas, at the end of a run. @throws Violation */

@@ -88,52 +88,62 @@ export function customSteps(workload: Workload, elapsedMs: () => number, evidenc
 /** The relative weight of each kind of command. */
 const COMMAND_WEIGHTS = { put: 5, append: 5, cas: 3, delete: 1, get: 1 } as const;
 
-/** The share of the seeds that have a counter with deadlines, and the share of their operations on it. */
+/** The share of the seeds whose keys have deadlines, and the share of their operations that are on a counter. */
 const COUNTER_CHANCE = 0.25;
 const COUNTER = "counter";
+/** The share of their commands that are a `sweep`. */
+const SWEEP_CHANCE = 0.03;
+/** Keys expire before the next command, or survive many. */
+const TTLS_MS = [5, 50, 500, 5_000] as const;
 
-/** An operation on the counter. There are few kinds, so that those of unknown outcome keep the history decidable. */
-function counterStep(draw: Draw, wanted: "command" | "query"): Step {
-  const [key, ttlMs] = [COUNTER, draw.pick([5, 50, 500])];
-  const get = { op: "get", key } as const;
-  if (wanted === "query") return { query: get, input: get };
-  const increment = { op: "increment", key, by: 1, ttlMs } as const;
-  const command = draw.pick<KeyValueCommand & KeyValueInput>([
-    increment,
-    increment,
-    { op: "put", key, value: 0, ttlMs },
-    { op: "expire", key, ttlMs: draw.chance(0.8) ? ttlMs : null },
-  ]);
-  return { command, input: command };
-}
+type Command = KeyValueCommand & KeyValueInput;
 
 /** Operations on the key-value map: all kinds of commands on a few keys, each with a unique value, and on a counter. */
 export function keyValueSteps({ keys, seed }: Pick<Plan, "keys" | "seed">): NextStep {
-  const hasCounter = new Draw(seed, COUNTER).chance(COUNTER_CHANCE);
+  const hasDeadlines = new Draw(seed, COUNTER).chance(COUNTER_CHANCE);
   /** The last value that a command tried to write to each key. `cas` expects it, and so sometimes succeeds. */
   const recent = new Map<string, string>();
   return (draw, wanted, count) => {
-    const key = `k${draw.integer(1, keys)}`;
+    const text = `k${draw.integer(1, keys)}`;
     if (typeof wanted === "object") {
       return { command: { op: "put", key: "elsewhere", value: `${count} `.padEnd(wanted.bytes, ".") } };
     }
-    if (hasCounter && draw.chance(COUNTER_CHANCE)) return counterStep(draw, wanted);
-    if (wanted === "query") return { query: { op: "get", key } satisfies KeyValueQuery, input: { op: "get", key } };
+    const key = hasDeadlines && draw.chance(COUNTER_CHANCE) ? COUNTER : text;
+    if (wanted === "query") {
+      const query = { op: hasDeadlines && draw.chance(0.5) ? "entry" : "get", key } as const satisfies KeyValueQuery;
+      return { query, input: query };
+    }
+    if (hasDeadlines && draw.chance(SWEEP_CHANCE)) return { command: { op: "sweep" } };
     const value = `${count} `;
-    const command = ((): KeyValueCommand & KeyValueInput => {
-      const op = draw.weighted(COMMAND_WEIGHTS);
-      switch (op) {
-        case "put":
-        case "append":
-          return { op, key, value };
-        case "cas":
-          return { op, key, expected: recent.get(key), value };
-        case "delete":
-        case "get":
-          return { op, key };
-      }
-    })();
+    const plain = key === COUNTER ? counterCommand(draw) : textCommand(draw, key, value, recent.get(key));
+    const command = hasDeadlines ? timed(draw, plain) : plain;
     if (command.op === "put" || command.op === "cas") recent.set(key, value);
     return { command, input: command };
   };
+}
+
+function textCommand(draw: Draw, key: string, value: string, expected: string | undefined): Command {
+  const op = draw.weighted(COMMAND_WEIGHTS);
+  switch (op) {
+    case "put":
+    case "append":
+      return { op, key, value };
+    case "cas":
+      return { op, key, expected, value };
+    case "delete":
+    case "get":
+      return { op, key };
+  }
+}
+
+/** There are few kinds, so that those of unknown outcome keep the history decidable. */
+function counterCommand(draw: Draw): Command {
+  return draw.chance(0.8) ? { op: "increment", key: COUNTER, by: 1 } : { op: "put", key: COUNTER, value: 0 };
+}
+
+/** Gives half of the writes a deadline, and replaces some commands by an `expire`. */
+function timed(draw: Draw, command: Command): Command {
+  const ttlMs = draw.chance(0.5) ? draw.pick(TTLS_MS) : undefined;
+  if (draw.chance(0.15)) return { op: "expire", key: command.key, ttlMs: ttlMs ?? null };
+  return ttlMs === undefined || command.op === "get" || command.op === "delete" ? command : { ...command, ttlMs };
 }
