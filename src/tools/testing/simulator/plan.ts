@@ -55,6 +55,8 @@ export interface Plan {
   /** How many bytes of a durable state are written at a time when a snapshot replaces it. */
   readonly replaceBytes: number;
   readonly snapshotEvery: number;
+  /** See `DriverOptions.spacesSnapshots`. It applies only to the map in memory. Default: false. */
+  readonly spacesSnapshots?: boolean | undefined;
   readonly chunkBytes: number;
   readonly limits: {
     readonly maxMessageBytes: number;

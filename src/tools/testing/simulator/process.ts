@@ -40,7 +40,7 @@ export interface Reports extends Pick<DriverOptions, "trace" | "onSnapshot" | "o
 }
 
 /** The environment of a process. */
-export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave" | "intake"> {
+export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave" | "intake" | "spacesSnapshots"> {
   readonly id: string;
   readonly plan: Plan;
   /** See `RaftOptions.coldStart`. */
@@ -82,6 +82,7 @@ type InboxItem =
 export class Process implements Subject {
   readonly id: string;
   readonly incarnation: number;
+  readonly spacesSnapshots: boolean | undefined;
   readonly image: DiskImage;
   readonly driver: Driver;
   readonly #options: ProcessOptions;
@@ -112,6 +113,7 @@ export class Process implements Subject {
     const { incarnation } = store.state;
     this.id = id;
     this.image = image;
+    this.spacesSnapshots = options.spacesSnapshots;
     this.incarnation = incarnation;
     const timing = timingOf(plan);
     const share = new Draw(plan.seed, "own bytes", id).random();
@@ -166,6 +168,7 @@ export class Process implements Subject {
         reports?.publish(this);
       },
       snapshotEvery: plan.snapshotEvery,
+      spacesSnapshots: options.spacesSnapshots,
       chunkBytes: plan.chunkBytes,
       maxPendingBytes: plan.maxPendingBytes,
       onSnapshot: (info, installed) => {

@@ -5,6 +5,7 @@ import type { Packet } from "../../../actors/transport/wire.ts";
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import { InvariantError, RaftError } from "../../../base/errors/errors.ts";
 import type { ChannelReply } from "../../../cluster/client/protocol.ts";
+import { isPlainMap } from "../../../cluster/replica/load-machine.ts";
 import { withCode } from "../../../machine/code-hash.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Role } from "../../../raft/state.ts";
@@ -198,6 +199,7 @@ export class SimPeer {
         {
           id: this.id,
           plan,
+          spacesSnapshots: plan.spacesSnapshots && isPlainMap(inner),
           coldStart,
           store: simulated,
           machine,

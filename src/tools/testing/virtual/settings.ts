@@ -68,6 +68,7 @@ export function planOf(settings: ClusterSettings): Plan {
   const { seed, peers, heartbeatMs, electionMs, maxClockDrift, quiesce, snapshotEvery, maxPendingBytes } = settings;
   return {
     ...{ seed, heartbeatMs, electionMs, maxClockDrift, quiesce, snapshotEvery, maxPendingBytes },
+    spacesSnapshots: settings.spacesSnapshots,
     maxElectionBackoff: settings.maxElectionBackoff ?? 0,
     peers: peers.length,
     voters: peers.length,

@@ -9,8 +9,8 @@ const SLACK_ENTRIES = 2_000;
 /** For each process, its last commit index and the largest step by which that has advanced. */
 const commits = new WeakMap<Subject, { index: number; largestStep: number }>();
 /**
- * For each disk, the last entry that was applied while its log was kept for a follower. Such a log is limited only in
- * bytes.
+ * For each disk, the last entry that was applied while its log was kept for a follower, or until it is as large as the
+ * snapshot. Such a log is limited only in bytes.
  */
 const keptUntil = new WeakMap<Subject["image"], number>();
 
@@ -19,11 +19,12 @@ const keptUntil = new WeakMap<Subject["image"], number>();
  * that is committed in one step is allowed in addition, since it is applied before a snapshot can begin.
  */
 export function checkBounds(subject: Subject, snapshotEvery: number): void {
-  const { log, commitIndex } = subject.raft;
+  const { log, commitIndex, snapshot } = subject.raft;
   const before = commits.get(subject) ?? { index: commitIndex, largestStep: 0 };
   const largestStep = Math.max(before.largestStep, commitIndex - before.index);
   commits.set(subject, { index: commitIndex, largestStep });
-  if (subject.driver?.keepsLog) keptUntil.set(subject.image, subject.lastApplied);
+  const awaitsSize = subject.spacesSnapshots && log.bytes < (snapshot?.bytes ?? 0);
+  if (subject.driver?.keepsLog || awaitsSize) keptUntil.set(subject.image, subject.lastApplied);
   const applied = subject.lastApplied - Math.max(log.firstIndex, keptUntil.get(subject.image) ?? 0);
   const limit = (MAX_POSTPONED + 3) * snapshotEvery + SLACK_ENTRIES + largestStep;
   expectThat(applied <= limit, "bounded memory", () => {

@@ -24,6 +24,8 @@ export interface Subject {
   >;
   readonly lastApplied: number;
   readonly driver?: { readonly keepsLog: boolean };
+  /** See `DriverOptions.spacesSnapshots`. */
+  readonly spacesSnapshots?: boolean | undefined;
   /** The current or last loop iteration. `since` is when its first input arrived, by the process's clock. */
   readonly current: { readonly since: number };
   /** The time on the process's clock. */
