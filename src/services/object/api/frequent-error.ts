@@ -7,31 +7,56 @@ import type { Query } from "../store/protocol.ts";
 import type { WorkCount, WorkFilter } from "../store/work/work-protocol.ts";
 import type { Limits } from "./work-scans.ts";
 
-/** How many steps of a scan may find no error. A health check must not grow with the work. */
+/** A scan ends after this many steps, or once it has seen this many errors. A health check must not grow with the work. */
 const MAX_STEPS = 8;
+const SAMPLE = 1_000;
+
+/** How many tasks, timers or calls have each error. */
+type Counts = Map<string, number>;
 
 /**
- * An error of the most frequent group, in this process's latest calls or attempts, or else in the first retrying or failed work.
+ * The error that most of an outage's tasks, timers or calls have. This process has seen only its own attempts, and the store
+ * has only the work that remains. So each gives a lower bound, and the highest one decides.
  * @param source see `findOutages`.
  */
-export async function frequentError(served: Served, source: string, { method }: Outage, limits: Limits) {
-  const kind = source.startsWith(QUEUE_MARK) ? "task" : "timer";
-  const faults = (await served.activity?.errorsOf(source, limits))?.filter(({ isFault }) => isFault) ?? [];
-  const own = faults.find(({ at }) => at >= served.backend.clock.wall() - RECENT_MS) ?? faults[0];
-  if (own !== undefined || method !== undefined) return own?.text;
-  return (
-    (await storedError(served, { kind, class: source, state: "retrying" }, limits)) ??
-    (await storedError(served, { kind, class: source, state: "failed" }, limits))
-  );
+export async function frequentError(served: Served, source: string, { method, since }: Outage, limits: Limits) {
+  const from = Math.min(since, served.backend.clock.wall() - RECENT_MS);
+  const filter = { kind: source.startsWith(QUEUE_MARK) ? "task" : "timer", class: source, from } as const;
+  const states = method === undefined ? (["retrying", "failed"] as const) : [];
+  const [texts, groups]: [Counts, Counts] = [new Map(), new Map()];
+  for (const state of states) await addStored(served, { ...filter, state }, texts, groups, limits);
+  const own = (await served.activity?.errorsOf(source, limits))?.filter(({ isFault, at }) => isFault && at >= from);
+  for (const seen of own ?? []) {
+    const recent = [...seen.texts].filter(([, { at }]) => at >= from);
+    for (const [text, { count }] of recent) raise(texts, text, count);
+    const total = recent.reduce((sum, [, { count }]) => sum + count, seen.others);
+    raise(groups, errorGroupOf(seen.text), total);
+  }
+  return mostFrequent(texts, groups);
 }
 
-async function storedError({ session, backend }: Served, filter: WorkFilter, limits: Limits) {
-  for (let step = 0, from: string | undefined = ""; step < MAX_STEPS && from !== undefined; step++) {
-    const query: Query = { ask: "count work", filter, from, now: backend.clock.wall(), details: true };
-    const { errors, details, next }: WorkCount = await ask<WorkCount>(session, query, limits);
-    const group = details?.errorGroups[0]?.group;
-    if (group !== undefined) return errors.find(({ error }) => errorGroupOf(error) === group)?.error ?? group;
+async function addStored(served: Served, filter: WorkFilter, texts: Counts, groups: Counts, limits: Limits) {
+  let from: string | undefined = "";
+  for (let step = 0, seen = 0; step < MAX_STEPS && seen < SAMPLE && from !== undefined; step++) {
+    const query: Query = { ask: "count work", filter, from, now: served.backend.clock.wall(), details: true };
+    const { errors, details, waiting, failed, next }: WorkCount = await ask<WorkCount>(served.session, query, limits);
+    for (const { error, count } of errors) add(texts, error, count);
+    for (const { group, count } of details?.errorGroups ?? []) add(groups, group, count);
+    seen += waiting + failed;
     from = next;
   }
-  return undefined;
+}
+
+/** An error that quotes an id has another text each time. So the texts that do not repeat count together, as their group. */
+function mostFrequent(texts: Counts, groups: Counts): string | undefined {
+  for (const [text, count] of texts) if (count > 1) add(groups, errorGroupOf(text), -count);
+  return [...texts, ...groups].sort(([, one], [, other]) => other - one)[0]?.[0];
+}
+
+function add(counts: Counts, error: string, count: number): void {
+  counts.set(error, (counts.get(error) ?? 0) + count);
+}
+
+function raise(counts: Counts, error: string, count: number): void {
+  counts.set(error, Math.max(counts.get(error) ?? 0, count));
 }
