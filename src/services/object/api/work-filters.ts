@@ -10,6 +10,7 @@ import { classIn, SINGLETON } from "../common/object-names.ts";
 import { spellingsOf } from "../common/spellings.ts";
 import { checkQueue } from "../methods/plan-task.ts";
 import type { TaskAction } from "../store/protocol.ts";
+import { countedText } from "../store/work/work-filter.ts";
 import type { WaitingState, WorkFilter, WorkState } from "../store/work/work-protocol.ts";
 
 /**
@@ -27,6 +28,8 @@ export interface WorkConditions {
   readonly error?: string | undefined;
   /** Like `error`, but it ignores letter case and its own outer spaces. At most 1,000 characters. */
   readonly errorInAnyCase?: string | undefined;
+  /** The last error is exactly this one, in its first 200 characters. Give a whole `error`, or one of a count's `errors`. */
+  readonly exactError?: string | undefined;
   /** The last error is this one, but for its numbers, ids and addresses. Give a whole `error`, or a `group` from a count. */
   readonly errorGroup?: string | undefined;
   /**
@@ -63,6 +66,7 @@ const SHARED = {
   errorInAnyCase: optionType("a part of an error's text, of up to 1,000 characters", (part) =>
     isErrorPart(part, MAX_SPELT_LENGTH),
   ),
+  exactError: optionType("the text of an error", (text) => isErrorPart(text, MAX_ERROR_LENGTH)),
   errorGroup: v.string("the text of an error"),
   asOf: integerIn(0, Number.MAX_SAFE_INTEGER, "the `asOf` of a count's details"),
   from: true,
@@ -82,6 +86,7 @@ const RETRY_CONDITIONS = [
   "key",
   "error",
   "errorSpellings",
+  "exactError",
   "errorGroup",
   "from",
   "to",
@@ -94,7 +99,8 @@ const MAX_SPELT_LENGTH = 1_000;
 /** @throws RaftError `ERR_INVALID_OPTION`, `ERR_LIMIT_EXCEEDED` */
 export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): WorkFilter {
   NAMES[kind].check(filter);
-  const { queue, class: className, key, state, origin, error, errorInAnyCase, method, errorGroup, asOf } = filter;
+  const { queue, class: className, key, state, origin, method, asOf } = filter;
+  const { error, errorInAnyCase, exactError, errorGroup } = filter;
   const [from, to] = (["from", "to"] as const).map((name) =>
     filter[name] === undefined ? undefined : parseTime(`filter.${name}`, filter[name]),
   );
@@ -109,6 +115,7 @@ export function parseFilter(kind: WorkKind, filter: TaskFilter & TimerFilter): W
     ...(origin !== undefined && { origin: parseOrigin(origin) }),
     ...(error !== undefined && { error }),
     ...(errorInAnyCase !== undefined && { errorSpellings: spellingsOf(errorInAnyCase.trim()) }),
+    ...(exactError !== undefined && { exactError: countedText(exactError) }),
     ...(from !== undefined && { from }),
     ...(to !== undefined && { to }),
     ...(method !== undefined && { method }),

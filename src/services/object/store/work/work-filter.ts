@@ -1,4 +1,4 @@
-import { withDetails } from "../../../../base/errors/thrown.ts";
+import { printed, withDetails } from "../../../../base/errors/thrown.ts";
 import { errorGroupOf } from "../../common/error-group.ts";
 import { classIn, idIn, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
 import { includesSpelling } from "../../common/spellings.ts";
@@ -9,6 +9,8 @@ import type { WaitingState, WorkFilter, WorkOrigin, WorkState } from "./work-pro
 
 /** How each frame of a stack begins. */
 const FRAME = "\n    at ";
+/** How many characters of an error a count reports, and `exactError` compares. */
+const COUNTED_LENGTH = 200;
 
 /**
  * Whether work of the filter's kind meets all its conditions.
@@ -29,6 +31,7 @@ export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, sin
     (filter.origin === undefined || isFrom(filter.origin, originOf(object, work))) &&
     (filter.error === undefined || errorOf(object, work)?.includes(filter.error) === true) &&
     (filter.errorSpellings === undefined || includesSpelling(errorOf(object, work) ?? "", filter.errorSpellings)) &&
+    (filter.exactError === undefined || filter.exactError === countedText(errorOf(object, work) ?? "")) &&
     (filter.errorGroup === undefined || filter.errorGroup === groupOf(object, work))
   );
 }
@@ -70,6 +73,12 @@ export function errorOf(object: string, { error, errorDetails }: Timer): string 
   if (object.startsWith(QUEUE_MARK)) return withDetails(error, errorDetails);
   const end = error.indexOf(FRAME);
   return end < 0 ? error : withDetails(error.slice(0, end), errorDetails);
+}
+
+/** The start of an error, by which a count tells it from others. */
+export function countedText(error: string): string {
+  // A cut through a surrogate pair leaves a replacement character, which is no part of the error.
+  return error.length <= COUNTED_LENGTH ? error : printed(error, COUNTED_LENGTH).replace(/\ufffd$/, "");
 }
 
 export function groupOf(object: string, work: Timer): string | undefined {

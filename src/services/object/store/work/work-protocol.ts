@@ -34,6 +34,8 @@ export interface WorkFilter {
   readonly error?: string;
   /** Since format 17. */
   readonly errorSpellings?: Spellings;
+  /** Since format 18. It is cut by `countedText`. */
+  readonly exactError?: string;
   readonly from?: number;
   readonly to?: number;
   readonly method?: string;
@@ -56,7 +58,7 @@ export interface WorkCount {
   readonly waiting: number;
   readonly running: number;
   readonly failed: number;
-  /** The 100 most frequent last errors, in that order. Each is cut to 200 characters, and works as a filter's `error`. */
+  /** The 100 most frequent last errors, in that order. Each is cut to 200 characters, and works as a filter's `exactError`. */
   readonly errors: readonly { readonly error: string; readonly count: number }[];
   /** The `after` of the next step, which is safe in a URL; undefined after the last step. */
   readonly next: string | undefined;

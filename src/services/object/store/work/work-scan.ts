@@ -1,4 +1,3 @@
-import { printed } from "../../../../base/errors/thrown.ts";
 import type { StateRange, StateReader } from "../../../../machine/state-machine.ts";
 import { nameOf, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
 import { FAILED_PREFIX, FAILED_TASK_PREFIX, TIMER_PREFIX } from "../keys.ts";
@@ -6,7 +5,7 @@ import type { KeyedTimer, Task, TimerPage } from "../protocol.ts";
 import { splitKey } from "../records.ts";
 import { AFTER_QUEUES, bytesOf, latestNumber, PAGE_LENGTH, readSlot, type StoredTimer, sinceFor } from "./timers.ts";
 import { DetailsCounter } from "./work-details.ts";
-import { errorOf, matches, stateOf } from "./work-filter.ts";
+import { countedText, errorOf, matches, stateOf } from "./work-filter.ts";
 import type { Selected, Selection, WorkCount, WorkFilter, WorkScan } from "./work-protocol.ts";
 
 // A scan goes through tasks or timers in the order of their names, which never change. So it visits none twice.
@@ -14,9 +13,8 @@ import type { Selected, Selection, WorkCount, WorkFilter, WorkScan } from "./wor
 /** How many records, and about how many of their bytes, one step reads. The replica does nothing else meanwhile. */
 const STEP_RECORDS = 2_048;
 const STEP_BYTES = 4 << 20;
-/** How many different errors a step reports, and how many characters of each. */
+/** How many different errors a step reports. */
 const MAX_ERRORS = 100;
-const ERROR_LENGTH = 200;
 
 export function listWork(state: StateReader, step: WorkScan, limit: number): TimerPage {
   const timers: KeyedTimer[] = [];
@@ -37,8 +35,7 @@ export function countWork(state: StateReader, step: WorkScan, hasDetails = false
     details?.add(object, work, step.now);
     const error = errorOf(object, work);
     if (!error?.trim()) return;
-    // A cut through a surrogate pair leaves a replacement character, which is no part of the error.
-    const start = error.length <= ERROR_LENGTH ? error : printed(error, ERROR_LENGTH).replace(/\ufffd$/, "");
+    const start = countedText(error);
     byError.set(start, (byError.get(start) ?? 0) + 1);
   });
   const errors = Array.from(byError, ([error, count]) => ({ error, count }));
