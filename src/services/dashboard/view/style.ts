@@ -27,7 +27,6 @@ pre { margin: 6px 0; padding: 10px; border-radius: 6px; background: var(--page);
 time, small { display: inline-block; }
 summary { cursor: pointer; }
 del, ins { text-decoration: none; }
-del { opacity: .75; }
 progress { width: 100%; accent-color: var(--link); }
 .text { color: var(--ok); unicode-bidi: isolate; }
 .text::before, .text::after { content: '"'; color: var(--muted); }

@@ -3,27 +3,37 @@ import { html } from "hono/html";
 import { formatCount, formatDuration, plural } from "../../../base/quantities.ts";
 import type { PatchChange } from "../../../index.ts";
 import { wallNow } from "../../../timers.ts";
+import { differencesOf } from "../data/differences.ts";
 import { describe, isComposite, partsOf, sizeOf } from "../data/parts.ts";
 import { type Content, type Html, note, table } from "./elements.ts";
 import { cut } from "./text.ts";
 
 const MAX_DEPTH = 6;
 const MAX_PARTS = 50;
+/** How many changed parts of one value are shown. */
+const MAX_DIFFERENCES = 20;
 /** What a part costs besides its text, in characters. */
 const PART_LENGTH = 8;
 
 /** A stored value, cut short after about `maxLength` characters. */
 export function showValue(value: unknown, maxLength = 1_000): Html {
-  let left = maxLength;
+  return render(value, maxLength).shown;
+}
+
+function render(value: unknown, maxLength: number): { shown: Html; isCut: boolean } {
+  let [left, isCut] = [maxLength, false];
   const spend = (text: string) => {
     const shown = cut(text, Math.max(left, 40));
     left -= shown.length;
+    isCut ||= shown !== text;
     return shown;
   };
   const show = (part: unknown, ancestors: readonly unknown[]): Content => {
     left -= PART_LENGTH;
     if (typeof part === "string") return html`<span class="text">${spend(part)}</span>`;
     if (part instanceof Date) return showDate(part);
+    // `inspect` cuts these by itself.
+    isCut ||= ArrayBuffer.isView(part) && part.byteLength > MAX_PARTS;
     if (!isComposite(part)) return html`<span class="literal">${spend(describe(part))}</span>`;
     if (ancestors.includes(part)) return "(circular)";
     const isList = Array.isArray(part) || part instanceof Set;
@@ -35,12 +45,14 @@ export function showValue(value: unknown, maxLength = 1_000): Html {
       shown.push([label, show(inner, path)]);
     }
     const omitted = sizeOf(part) - shown.length;
+    isCut ||= omitted > 0;
     if (omitted > 0) shown.push(`… ${formatCount(omitted)} more`);
     const name = String(Object.getPrototypeOf(part)?.constructor?.name ?? "Object");
     const list = shown.map((one, at) => [at > 0 && ", ", one]);
     return [name !== "Object" && name !== "Array" && `${name} `, isList ? ["[", list, "]"] : ["{ ", list, " }"]];
   };
-  return html`<code>${show(value, [])}</code>`;
+  const shown = html`<code>${show(value, [])}</code>`;
+  return { shown, isCut };
 }
 
 export function showDate(date: Date): Content {
@@ -61,14 +73,26 @@ export function formatPath(keys: readonly unknown[]): string {
   return keys.map((key) => cut(typeof key === "string" ? key : inspect(key), 80)).join(" › ");
 }
 
+/** Where a value is too long to be shown whole, only the parts that have changed are. */
 export function showChanges(changes: readonly PatchChange[], maxLength: number): Content {
-  const rows = changes.slice(0, MAX_PARTS).map((change) => {
+  const rowOf = (change: PatchChange) => {
     const side = (name: "before" | "after") =>
       name in change
         ? showValue(change[name], maxLength)
         : html`<small>${change.isOmitted ? "not recorded" : "no value"}</small>`;
     return [formatPath(change.path), html`<del>${side("before")}</del> → <ins>${side("after")}</ins>`];
+  };
+  const rows = changes.slice(0, MAX_PARTS).flatMap((change): Content[][] => {
+    const isCut = [change.before, change.after].some((side) => render(side, maxLength).isCut);
+    const parts = isCut
+      ? differencesOf(change)
+          .take(MAX_DIFFERENCES + 1)
+          .toArray()
+      : [];
+    if (parts.length === 0) return [rowOf(change)];
+    const more = [formatPath(change.path), html`<small>More parts of it differ.</small>`];
+    return parts.map((part, at) => (at < MAX_DIFFERENCES ? rowOf(part) : more));
   });
-  const omitted = changes.length - rows.length;
+  const omitted = changes.length - MAX_PARTS;
   return [rows.length > 0 && table([], rows, "pairs"), omitted > 0 && note(`And ${plural(omitted, "more change")}.`)];
 }
