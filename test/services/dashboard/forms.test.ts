@@ -72,3 +72,15 @@ test.each([(time: string) => new Date(time), Date.parse])("a day finds all of it
   expect(await find("2027-01-05 ")).toEqual(["1", "2"]);
   expect(await find("2027-01-05 00:00")).toEqual(["1"]);
 });
+
+test.each([{ from: "24.12.2026" }, { from: "2026-12-24", to: "2026-12-01" }])(
+  "the refused filter %j stays in its form",
+  async (typed) => {
+    const { go } = await openClinic();
+    const refused = await (await go("tasks?state=failed")).submit("Filter", { ...typed, queue: "sms" });
+    expect(refused).toMatchObject({ status: 400, html: expect.stringContaining(`value="${typed.from}"`) });
+    const corrected = await refused.submit("Filter", { from: "" });
+    expect(corrected).toMatchObject({ status: 200, text: expect.stringContaining("queue: “sms”") });
+    expect(corrected.html).toContain('aria-current="true">Failed');
+  },
+);

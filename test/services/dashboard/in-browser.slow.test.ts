@@ -45,6 +45,22 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     expect(tab.problems).toEqual([]);
   });
 
+  test("Back after an edit leads to its form, and the history's old value is not dimmed", async () => {
+    const { ops } = await openClinic();
+    const { url } = await ops.listen({ canWrite: true });
+    const tab = await browser.open(`${url}edit?class=Patient&id=5&field=name`);
+    await tab.evaluate('document.querySelector("textarea").value = "Ada"');
+    await tab.click(".primary");
+    await shows(tab, "What will change");
+    await tab.click(".primary");
+    await shows(tab, "Saved the change");
+    expect(await tab.evaluate('getComputedStyle(document.querySelector("del")).opacity')).toBe("1");
+    await tab.evaluate("history.back()");
+    await shows(tab, "New value");
+    expect(await tab.evaluate('document.querySelector("textarea").value')).toBe("Ada");
+    expect(tab.problems).toEqual([]);
+  });
+
   test("the page of a long action leads on when it ends", async () => {
     const { app } = await openClinic();
     await app.Patient.get("5").notify();

@@ -29,8 +29,8 @@ async function openWith(name: "Invoice" | "Plain", rows: readonly Row[], stepMs 
   onTestFinished(() => clock.mockRestore());
   const objects = app[name] as typeof app.Invoice;
   if (stepMs > 0) {
-    const [fields, find] = [objects.fields.bind(objects), objects.find.bind(objects)];
-    vi.spyOn(objects, "fields").mockImplementation((id, options) => {
+    const [fields, find] = [objects.loaded.bind(objects), objects.find.bind(objects)];
+    vi.spyOn(objects, "loaded").mockImplementation((id, options) => {
       now += stepMs / 1_000;
       return fields(id, options);
     });
@@ -155,7 +155,7 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
 test("an index spares the reading of objects, and its search leads to the filter", async () => {
   const rows = range(3_300).map((at) => ({ ...invoice(at), cents: at === 3_297 ? undefined : 0.1 }));
   const { filter, objects, send } = await openWith("Invoice", rows);
-  const [fields, find] = [vi.spyOn(objects, "fields"), vi.spyOn(objects, "find")];
+  const [fields, find] = [vi.spyOn(objects, "loaded"), vi.spyOn(objects, "find")];
   const paid = { ...where("status", "is", "paid"), sum: "cents" };
   expect((await filter(paid)).text).toMatch(
     /1 object has no cents.*Found 1,100 objects. Total of cents: 109.9Download/s,
@@ -173,23 +173,32 @@ test("an index that cannot answer is not needed", async () => {
   expect((await filter(where("status", "is", "paid"))).text).toContain("Found 2 objects");
 });
 
-test("a list and a download are refused for a field that objects may still lack", async () => {
+test("a list and a download load the objects that lack a field, and a random value stays", async () => {
   class Next extends Invoice {
     discount = 5;
+    token = crypto.randomUUID();
   }
   const { app: old } = await openWith("Invoice", range(3).map(invoice));
   await using app = await openInMemory({ Invoice: Next }, { from: old });
-  const get = async (path: string) => {
-    const response = await dashboard(app).fetch(new Request(`http://localhost/${path}`), { name: "ada" });
-    return [response.status, await response.text()];
-  };
-  const filter = "class=Invoice&field0=discount&test0=is&value0=5";
-  const refused = [`objects?${filter}`, `objects.csv?${filter}&checked=1`, "objects?class=Invoice&sum=discount"];
-  for (const path of refused) expect(await get(path)).toEqual([503, expect.stringContaining("Invoice.migrateAll()")]);
-  for (const path of ["objects?class=Invoice", "objects?class=Invoice&sum=cents", `object?class=Invoice&id=${idOf(0)}`])
-    expect((await get(path))[0]).toBe(200);
-  await app.Invoice.migrateAll();
-  for (const path of refused) expect((await get(path))[0]).toBe(200);
+  const go = (path: string) => visit(senderOf(dashboard(app)), path);
+  const { html } = await go("/objects.csv?class=Invoice");
+  for (const at of range(3)) expect(html).toContain(`,5,${(await app.Invoice.fields(idOf(at)))?.token}`);
+  const page = await go("/objects?class=Invoice&field0=discount&test0=is&value0=5&sum=discount");
+  expect(page.text).toContain("Found 3 objects. Total of discount: 15");
+});
+
+test("a prefix and the search of an index are shown with the totals that they limit", async () => {
+  const { send } = await openWith("Invoice", range(12).map(invoice));
+  const absent = await visit(send, "/ops/object?class=Invoice&id=i0001");
+  const page = await (await absent.click("List the ids that begin with “i0001”")).submit("Filter", { sum: "cents" });
+  expect(page.text).toContain("Total of cents: 21");
+  const all = await page.click("id begins with: “i0001” ×");
+  expect(all.text).toContain("Total of cents: 66");
+  expect((await csvOf(all)).trim().split("\n")).toHaveLength(13);
+  const found = await visit(send, "/ops/objects?class=Invoice&index=byStatus&key0=paid&from=o");
+  expect((await found.click("Count, total or download")).text).toMatch(
+    /status is “paid” and branch is from “o”.*Found 2 /s,
+  );
 });
 
 test("a cell is that of the command line", () => {
@@ -235,7 +244,7 @@ test("a download reads only as its consumer does, and fails if a column appears 
     "Plain",
     range(1_500).map(() => ({ text: "x".repeat(1_000) })),
   );
-  const fields = vi.spyOn(objects, "fields");
+  const fields = vi.spyOn(objects, "loaded");
   const reader = ((await send("/ops/objects.csv?class=Plain")).body as ReadableStream<Uint8Array>).getReader();
   await reader.read();
   await reader.read();
@@ -262,7 +271,7 @@ describe.each<[string, (ops: Dashboard) => Promise<string>]>([
     expect((await (await fetch(url)).text()).split("\n")).toHaveLength(302);
 
     // 300 MB, which no buffer of a socket holds.
-    const fields = vi.spyOn(objects, "fields").mockResolvedValue({ text: "x".repeat(1 << 20) } as never);
+    const fields = vi.spyOn(objects, "loaded").mockResolvedValue({ version: 0, fields: { text: "x".repeat(1 << 20) } });
     const [response] = (await once(get(url), "response")) as [IncomingMessage];
     await vi.waitFor(() => expect(fields.mock.calls.length).toBeGreaterThan(300), 60_000);
     response.destroy();

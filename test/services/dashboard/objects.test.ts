@@ -162,34 +162,43 @@ test("erasing removes an object with its tasks, and offers the purge", async () 
   expect([await app.Patient.exists("5"), await app.queues()]).toMatchObject([true, [{ pending: 2 }]]);
 });
 
-test("erasing gives up on an object that keeps enqueuing tasks, and the same form works later", async () => {
+test.each([0, 1])("an erasure that has counted %i tasks changes nothing if another has come", async (count) => {
   const { app, go } = await openClinic();
-  const spy = vi.spyOn(Object.getPrototypeOf(app) as typeof app, "cancelTasks");
-  onTestFinished(() => spy.mockRestore());
-  spy.mockImplementation(() =>
-    app.Patient.get("5")
-      .notify()
-      .then(() => 0),
-  );
-  const preview = await (await go(`object?${FIVE}`)).click("Erase…");
-  expect(await preview.submit("Erase")).toMatchObject({ status: 409, text: expect.stringContaining("is not erased") });
-  expect(await app.Patient.exists("5")).toBe(true);
-  spy.mockRestore();
-  expect((await preview.submit("Erase")).text).toContain("cancelled 10 tasks");
+  if (count > 0) await app.Patient.get("5").notify();
+  const preview = await go(`erase?${FIVE}`);
+  await app.Patient.get("5").notify();
+  expect((await preview.submit("Erase")).status).toBe(409);
+  expect([await app.Patient.exists("5"), await app.queues()]).toMatchObject([true, [{ pending: count + 1 }]]);
+  expect((await (await go(`erase?${FIVE}`)).submit("Erase")).text).toContain(`cancelled ${count + 1} task`);
 });
 
-test("erasing also cancels a task that the object enqueues just before it is erased", async () => {
+test("an erasure that is refused for its user's name cancels no task", async () => {
+  const { app, ops, go } = await openClinic();
+  await app.Patient.get("5").notify();
+  const to = senderOf(ops, { name: "x".repeat(300), canWrite: true });
+  expect((await (await go(`erase?${FIVE}`)).submit("Erase", {}, to)).status).toBe(400);
+  expect(await app.queues()).toMatchObject([{ pending: 1 }]);
+});
+
+test("an erasure spares a task that comes during its cancellation, and says what it has cancelled", async () => {
   const { app, go } = await openClinic();
+  await app.Patient.get("5").notify();
   const cancelTasks = app.cancelTasks.bind(app);
   // The dashboard takes the app's methods from its prototype.
   const spy = vi.spyOn(Object.getPrototypeOf(app) as typeof app, "cancelTasks");
   onTestFinished(() => spy.mockRestore());
   spy.mockImplementationOnce(async (filter, options) => {
-    const count = await cancelTasks(filter, options);
-    await app.Patient.get("5").notify();
-    return count;
+    await app.Patient.get("5").notify("letters");
+    return cancelTasks(filter, options);
   });
-  const erased = await (await (await go(`object?${FIVE}`)).click("Erase…")).submit("Erase");
-  expect(erased.text).toContain("cancelled 1 task");
-  expect((await app.queues()).filter(({ pending }) => pending > 0)).toEqual([]);
+  const refused = await (await go(`erase?${FIVE}`)).submit("Erase");
+  expect(refused).toMatchObject({ status: 409, text: expect.stringContaining("1 task was cancelled") });
+  expect((await app.queues()).filter(({ pending }) => pending > 0)).toMatchObject([{ name: "letters" }]);
+});
+
+test("erasing an unknown id says that there was no such object", async () => {
+  const { go } = await openClinic();
+  const { text } = await (await go("erase?class=Patient&id=9")).submit("Erase");
+  expect(text).toContain("No object with this id existed");
+  expect(text).not.toContain("Erased");
 });

@@ -25,6 +25,28 @@ test.each(["Retry", "Cancel"])("the preview of %s lists the messages of a group,
   expect((await (await list.click(`${verb} all…`)).submit(`${verb} 1 task`)).text).toMatch(/ed 1 task\./);
 });
 
+test.each(["no account 12", "NO account 1", "PermanentError: no account 1"])(
+  "a chosen message does not select %j",
+  async (other) => {
+    const { app, go } = await openFailing(["no account 1", other]);
+    const list = await (await go("cancel-tasks?state=failed")).click("PermanentError: no account 1");
+    expect(list.text).toContain("error is: “PermanentError: no account 1”");
+    await (await list.click("Cancel all…")).submit("Cancel 1 task");
+    expect(await all(app.listTasks())).toMatchObject([{ input: other }]);
+  },
+);
+
+test("exactError takes a whole error or a counted one, and a limit holds across repetitions", async () => {
+  const { app } = await openFailing([...Array(3).fill("😀".repeat(150)), "😀"]);
+  const [counted] = (await app.countTasks()).errors;
+  const whole = (await all(app.listTasks())).find(({ input }) => input !== "😀")?.error as string;
+  expect(await app.countTasks({ exactError: counted?.error })).toMatchObject({ failed: 3 });
+  for (const _ of "12") expect(await app.cancelTasks({ exactError: whole }, { limit: 2, idempotencyKey: "a" })).toBe(2);
+  expect(await app.retryTasks({ exactError: whole }, { limit: 0 })).toBe(0);
+  expect(await app.countTasks()).toMatchObject({ failed: 2 });
+  await expect(app.cancelTasks({ exactError: whole }, { limit: -1 })).rejects.toThrow("-1");
+});
+
 test("a preview says what its list of messages leaves out", async () => {
   const { go } = await openFailing(Array.from({ length: 130 }, (_, order) => `no order ${order} ${"x".repeat(200)}`));
   expect((await go("retry-tasks?state=failed")).text).toMatch(/errors of 100 more tasks.*first 200 characters/s);

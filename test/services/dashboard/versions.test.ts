@@ -78,6 +78,51 @@ test("the page tells of a migration that changes no field, and of one that fails
   expect(page.text).toMatch(/a negative price.*price\s+-1/s);
 });
 
+test("lists and downloads have only migrated values, and store no migration", async () => {
+  const { app } = await openMigrating({ price: 5 });
+  await app.Invoice.get("b").set({ price: 700 });
+  const go = (path: string) => visit(senderOf(dashboard(app)), path);
+  for (const query of ["", "&prefix=a", "&field0=price&test0=is&value0=500"])
+    expect((await go(`/objects.csv?class=Invoice${query}`)).html).toMatch(/^a,500,/m);
+  expect((await go("/objects?class=Invoice&sum=price")).text).toContain("Total of price: 1,200");
+  expect(await app.Invoice.fields("a")).toMatchObject({ price: 5 });
+  expect(await all(app.Invoice.timers("a"))).toEqual([]);
+});
+
+test("after a rollback, nothing lists the later objects or advises migrateAll", async () => {
+  class Later {
+    static version = 1;
+    cents = 500;
+    migrate(): void {}
+    add(): void {
+      this.cents++;
+    }
+  }
+  const later = await openInMemory({ Invoice: Later });
+  await later.Invoice.get("a").add();
+  await later.stop();
+  await using app = await openInMemory({ Invoice: InEuros }, { ...QUIET, from: later });
+  const go = (path: string) => visit(senderOf(dashboard(app)), path);
+  const { text } = await go("/");
+  expect(text).toMatch(/higher version.*deploy/s);
+  expect(text).not.toContain("migrateAll");
+  await expect(go("/objects.csv?class=Invoice")).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+});
+
+test.each([false, true])("an entry of an earlier version is not offered (migrated: %s)", async (isMigrated) => {
+  const old = await openInMemory({ Invoice: InEuros });
+  for (const padding of "xy") await old.Invoice.get("a").set({ padding });
+  await old.stop();
+  await using app = await openInMemory({ Invoice: InCents }, { ...QUIET, from: old });
+  if (isMigrated) await app.Invoice.migrateAll();
+  const take = async () => (await visit(senderOf(dashboard(app)), "/object?class=Invoice&id=a")).click("Take back…");
+  const { text, html } = await take();
+  expect(text).toMatch(/cannot be taken back.*version 0.*version 1/s);
+  expect(html).not.toContain("<form");
+  await app.Invoice.get("a").set({ padding: "z" });
+  expect((await (await take()).submit("Take back")).text).toContain("Took the entry back");
+});
+
 const HOUR_MS = 3_600_000;
 
 class Job {

@@ -84,6 +84,38 @@ test("a consumer's event is shown, and skipped once", async () => {
   expect(await app.consumers()).toMatchObject([{ lag: 1 }]);
 });
 
+test("the overview has the error of a failing consumer", async () => {
+  const { app, go } = await openClinic();
+  await app.consume("mirror", () => Promise.reject(new Error("no <b>table")));
+  await app.Patient.get("5").visit(1);
+  await expect.poll(async () => (await go("")).html, { timeout: 30_000 }).toContain("Error: no &lt;b&gt;table");
+});
+
+test("a cancellation by a key alone spares the timers that have come since its preview", async () => {
+  const { app, go } = await openClinic();
+  await app.Patient.get("5").plan(1_000);
+  const preview = await go("cancel-timers?key=reminder");
+  await app.Patient.get("4").plan(1_000);
+  await preview.submit("Cancel 1 timer");
+  expect(await app.scanTimers()).toMatchObject({ items: [{ id: "4" }] });
+});
+
+test("an action takes no more than its count, although other tasks have entered the state", async () => {
+  const { app, go } = await openClinic();
+  const end = Promise.withResolvers<void>();
+  const running = async () => (await app.countTasks()).running;
+  await app.work("sms", () => end.promise);
+  await app.enqueue("sms", 1);
+  await app.enqueue("letters", 2);
+  await expect.poll(running).toBe(1);
+  const preview = await go("cancel-tasks?state=running");
+  await app.work("letters", () => end.promise);
+  await expect.poll(running).toBe(2);
+  const { text } = await preview.submit("Cancel 1 task");
+  end.resolve();
+  expect(text).toContain("Cancelled 1 task.");
+});
+
 test("a scan that runs out of time says so, and continues where it was", async () => {
   const { app } = await openClinic();
   const step = async (after?: string) => ({ next: after === undefined ? await sleep(450, "more") : undefined });
@@ -104,6 +136,14 @@ test("a scan that runs out of time says so, and continues where it was", async (
   const [counted, scanned] = await Promise.all([page.click("Continue counting"), page.click("Continue")]);
   expect(counted.text).toMatch(/6 down.*Found 6 tasks/s);
   expect(scanned.text).toContain("No more tasks");
+  const paths = ["/retry-tasks?error=down", "/cancel-tasks?error=down", "/erase?class=Patient&id=5"];
+  const confirmsOnlyAll = async (path: string) => {
+    const response = await send(path);
+    expect(await response.text()).not.toContain("<form");
+    const { text, html } = await visit(send, response.headers.get("Refresh")?.replace("0; url=", "") ?? "");
+    expect([text, html]).toEqual([expect.stringContaining("6 tasks"), expect.stringContaining("<form")]);
+  };
+  await Promise.all(paths.map(confirmsOnlyAll));
 });
 
 test("a long action outlasts its request, and shows its progress", async () => {

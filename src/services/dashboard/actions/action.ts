@@ -39,6 +39,8 @@ export interface Preview {
   readonly isDestructive?: boolean;
   /** Further parameters for `run`. */
   readonly query?: Query;
+  /** The page that the browser loads next by itself. */
+  readonly continuesAt?: Target;
 }
 
 export interface Execution {

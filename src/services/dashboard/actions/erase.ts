@@ -1,15 +1,15 @@
 import { html } from "hono/html";
+import { plural } from "../../../base/quantities.ts";
 import { objectIn, READ } from "../data/app.ts";
-import { countWork } from "../data/scans.ts";
+import { countWork, hasNewTasks } from "../data/scans.ts";
 import { TASKS, TIMERS } from "../data/work.ts";
 import { codeOf, HttpError } from "../http/errors.ts";
+import { required } from "../http/params.ts";
 import { card, note } from "../view/elements.ts";
 import { placeOf, remainsOf } from "../view/purge.ts";
-import { continueCount, formatTally } from "../view/work.ts";
+import { formatTally } from "../view/work.ts";
 import type { Action } from "./action.ts";
-
-/** How often an erasure cancels tasks before it gives up on an object that keeps enqueuing more. */
-const MAX_PASSES = 10;
+import { stillCounting } from "./work.ts";
 
 export const erase: Action = {
   name: "erase",
@@ -23,6 +23,7 @@ export const erase: Action = {
       countWork(context.app, TASKS, address, context.params.get("counted")),
       countWork(context.app, TIMERS, address, null),
     ]);
+    if (!tasks.isExact) return stillCounting(context, "erase", TASKS, tasks);
     const removed = [
       exists ? "The object, with its history and events" : "Any history and events; the object itself does not exist",
       formatTally(timers, "timer"),
@@ -30,39 +31,50 @@ export const erase: Action = {
     ];
     const content = [
       html`<p>This cannot be undone. The id and your name stay on record.</p>`,
-      card("What will be removed", [
+      card(
+        "What will be removed",
         removed.map((text) => html`<p>${text}</p>`),
-        continueCount(context, "erase", tasks),
-      ]),
+      ),
       note("A later call creates the object anew, also one from another object's timer."),
       note(
         "Values that were copied into other objects remain, as do tasks from app.enqueue or an earlier version of flotilla.",
       ),
     ];
-    return { title: `Erase ${title}?`, content, confirm: "Erase", isDestructive: true };
+    return { title: `Erase ${title}?`, content, confirm: "Erase", isDestructive: true, query: { asOf: tasks.asOf } };
   },
 
   async run(context, { idempotencyKey, report }) {
+    const { app, by, params, runs } = context;
     const { objects, id, address } = objectIn(context);
-    let count = 0;
-    for (let pass = 0; pass < MAX_PASSES; pass++) {
-      report(pass === 0 ? "Cancelling the object's tasks." : "Cancelling the tasks that it has enqueued meanwhile.");
-      // A form that has erased the object must spare later tasks if it is sent again. It gets no further than the first pass.
-      const once = { idempotencyKey: pass === 0 ? `${idempotencyKey} before` : undefined };
-      count += await context.app.cancelTasks({ origin: address }, once);
-      try {
-        await objects.erase(id, { by: context.by, idempotencyKey });
-      } catch (error) {
-        if (codeOf(error) === "ERR_HAS_TASKS") continue;
+    const asOf = Number(required(params, "asOf"));
+    /** @returns whether the object existed; undefined if it has tasks. */
+    const tryErase = () =>
+      objects.erase(id, { by, idempotencyKey }).catch((error: unknown) => {
+        if (codeOf(error) === "ERR_HAS_TASKS") return undefined;
         throw error;
-      }
-      context.runs.forgetEnded();
-      return { count, next: ["purge"] };
+      });
+    // It is tried first, so that no other refusal follows a cancellation, and a form that is sent again spares later tasks.
+    let [existed, count] = [await tryErase(), 0];
+    if (existed === undefined && !(await hasNewTasks(app, address, asOf))) {
+      report("Cancelling the object's tasks.");
+      count = await app.cancelTasks({ origin: address, asOf });
+      existed = await tryErase();
     }
-    const problem = `The object is not erased, since it has enqueued new tasks after each of ${MAX_PASSES} cancellations.`;
-    throw new HttpError(409, `${problem} Cancel its timers, stop the calls to it, and erase it again.`);
+    if (existed === undefined) throw tasksHaveChanged(count);
+    runs.forgetEnded();
+    return { count, next: ["purge"], ...(!existed && { notice: "erase-absent" }) };
   },
 };
+
+function tasksHaveChanged(cancelled: number): HttpError {
+  const problem = "The object is not erased, since a task of it was enqueued or has failed after the preview.";
+  const effect =
+    cancelled === 0
+      ? "Nothing was changed."
+      : `That happened after ${plural(cancelled, "task was", "tasks were")} cancelled.`;
+  const advice = "Review the erasure again. If this repeats, first cancel its timers and stop the calls to it.";
+  return new HttpError(409, `${problem} ${effect} ${advice}`);
+}
 
 export const purge: Action = {
   name: "purge",

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { html } from "hono/html";
 import { withTimeout } from "../../../base/time/with-timeout.ts";
-import type { Context } from "../context.ts";
+import { type Context, urlOf } from "../context.ts";
 import { readOnly } from "../http/access.ts";
 import { codeOf, statusOf } from "../http/errors.ts";
 import { pick, required } from "../http/params.ts";
@@ -38,7 +38,7 @@ async function formPage(context: Context, action: Action, input: URLSearchParams
   const target = [`${action.name}/review`, { ...Object.fromEntries(context.params), ...query }] as const;
   return page(
     context,
-    { title, status: error === undefined ? 200 : statusOf(error) },
+    { title, status: error === undefined ? 200 : statusOf(error), returnsToForm: error !== undefined },
     heading(title),
     error !== undefined && failure(error),
     content,
@@ -49,7 +49,7 @@ async function formPage(context: Context, action: Action, input: URLSearchParams
 }
 
 async function previewPage(context: Context, action: Action, input: URLSearchParams): Promise<Response> {
-  const { title, content, fields, confirm, isDestructive, query } = await action.preview(context, input);
+  const { title, content, fields, confirm, isDestructive, query, continuesAt } = await action.preview(context, input);
   const back = link(context, action.back(context), "Back", "button");
   const form = postForm(
     context,
@@ -60,7 +60,12 @@ async function previewPage(context: Context, action: Action, input: URLSearchPar
       buttons(html`<button class="primary ${isDestructive && "danger"}">${confirm}</button>`, back),
     ],
   );
-  return page(context, { title }, heading(title), content, confirm === undefined ? buttons(back) : form);
+  const options = {
+    title,
+    returnsToForm: action.form !== undefined,
+    continuesAt: continuesAt && urlOf(context, continuesAt),
+  };
+  return page(context, options, heading(title), content, confirm === undefined ? buttons(back) : form);
 }
 
 export async function perform(context: Context, action: Action): Promise<Response> {
@@ -103,9 +108,15 @@ export async function conclude(context: Context, run: StartedAction): Promise<Re
   try {
     const outcome = await run.outcome;
     if ("result" in outcome)
-      return page(context, outcome, heading(outcome.title), card("Result", outcome.result), back);
+      return page(
+        context,
+        { title: outcome.title, returnsToForm: true },
+        heading(outcome.title),
+        card("Result", outcome.result),
+        back,
+      );
     const [name, query] = outcome.next ?? run.back;
-    return redirect(context, [name, { ...query, done: run.name, count: outcome.count }]);
+    return redirect(context, [name, { ...query, done: outcome.notice ?? run.name, count: outcome.count }]);
   } catch (error) {
     const advice = "The action may have taken effect, or a part of it. Sending the same form again is safe.";
     return errorPage(context, error, statusOf(error) === 503 && note(advice), back);

@@ -8,13 +8,13 @@ import { HttpError } from "../http/errors.ts";
 import { required } from "../http/params.ts";
 import { type Content, card, input, note } from "../view/elements.ts";
 import { showTime } from "../view/value.ts";
-import { continueCount, scheduledList, scheduledName } from "../view/work.ts";
+import { scheduledList, scheduledName } from "../view/work.ts";
 import type { Action } from "./action.ts";
-import { describeCount, example, listOf, noMatch, runBulk } from "./work.ts";
+import { describeCount, example, listOf, noMatch, runBulk, stillCounting } from "./work.ts";
 
 /**
- * Makes the scheduled work of one queue or method due now. That may be next month's bills, so the count must be complete, and
- * the user types it, unless it is a single item.
+ * Makes the scheduled work of one queue or method due now. That may be next month's bills, so the user types the
+ * count, unless it is a single item.
  */
 export function runEarly(kind: WorkKind): Action {
   const name = `run-${kind.page}`;
@@ -27,10 +27,7 @@ export function runEarly(kind: WorkKind): Action {
     async preview(context) {
       const selection = scheduledIn(context.params);
       const tally = await countWork(context.app, kind, selection, context.params.get("counted"));
-      if (tally.next !== undefined) {
-        const content = [note("Running work early needs its exact number."), continueCount(context, name, tally)];
-        return { title: `Counting the scheduled ${kind.page}`, content, confirm: undefined };
-      }
+      if (!tally.isExact) return stillCounting(context, name, kind, tally);
       const [work, other] = tally.scheduled;
       if (work === undefined) return noMatch(kind);
       if (other !== undefined) {
@@ -42,7 +39,7 @@ export function runEarly(kind: WorkKind): Action {
       const content = [
         describeEffect(kind, work),
         "queue" in work.filter && (await describeQueue(context, work.filter.queue)),
-        describeCount(context, name, selection, tally),
+        describeCount(context, selection, tally),
         await example(context, kind, selection, work.count),
       ];
       const fields = work.count > 1 && input(`To confirm, type the number of ${kind.page}`, "number", "");

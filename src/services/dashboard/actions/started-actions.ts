@@ -2,9 +2,9 @@ import type { html } from "hono/html";
 import { codeOf } from "../http/errors.ts";
 import type { Target } from "../http/params.ts";
 
-/** How an action ends: with a redirect, or with a result that does not belong in a URL. */
+/** How an action ends: with a redirect, or with a result that does not belong in a URL. The default `notice` is its name. */
 export type Outcome =
-  | { readonly next?: Target; readonly count?: number }
+  | { readonly next?: Target; readonly count?: number; readonly notice?: string }
   | { readonly title: string; readonly result: ReturnType<typeof html> };
 
 /** An action that this process has begun. */

@@ -23,6 +23,14 @@ export const takeBack: Action = {
     const pending = await objects.pendingMigration(id, READ);
     const fields = pending?.migrated ?? (await objects.fields(id, READ));
     if (fields === undefined) return impossible(title, "The object no longer exists.");
+    const [recorded, version] = [
+      changes[0]?.takesBack?.version,
+      pending?.to ?? (await objects.loaded(id, READ))?.version,
+    ];
+    if (recorded !== undefined && recorded !== version) {
+      const reason = `It was recorded in version ${recorded} of the class, and its values may mean something else in version ${version}.`;
+      return impossible(title, `${reason} Edit the fields, or call a method.`);
+    }
     const earlier = await findTakeBack(objects, id, positionIn(context), changes);
     if (differingFrom(fields, changes, "before").length > 0) return outdated(title, fields, changes, earlier);
     const content = [

@@ -19,7 +19,7 @@ export type Fields = Record<string, unknown>;
 export interface AnyObjects
   extends Pick<
     ClassObjects<new () => Fields>,
-    "list" | "checkMigrated" | "history" | "erase" | "patch" | "exists" | "pendingMigration"
+    "list" | "loaded" | "history" | "erase" | "patch" | "exists" | "pendingMigration"
   > {
   get(
     id: string,

@@ -27,7 +27,19 @@ export const TIMERS = {
   cancel: "cancelTimers",
 } as const;
 
-const NAMES = ["state", "queue", "class", "id", "method", "key", "error", "errorGroup", "from", "to"] as const;
+const NAMES = [
+  "state",
+  "queue",
+  "class",
+  "id",
+  "method",
+  "key",
+  "error",
+  "exactError",
+  "errorGroup",
+  "from",
+  "to",
+] as const;
 
 /** A filter, as the parameters of a link. */
 export type Selection = { readonly [Name in (typeof NAMES)[number]]?: string };

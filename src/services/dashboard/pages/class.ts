@@ -30,9 +30,9 @@ export async function classPage(context: Context): Promise<Response> {
   const { name, indexes, methods } = info;
   const index = params.has("index") ? indexOf(info, params.get("index") ?? "") : undefined;
   const list = index ? undefined : await filteredList(context, info, () => listIds(context, name));
-  const response = await page(
+  return page(
     context,
-    { title: name, section: "Objects", status: list?.status ?? 200 },
+    { title: name, section: "Objects", status: list?.status ?? 200, continuesAt: list?.continuesAt },
     heading(
       name,
       names.length > 1 &&
@@ -56,8 +56,6 @@ export async function classPage(context: Context): Promise<Response> {
     methods.length > 0 && context.canWrite && buttons(actionLink(context, ["call", { class: name }], "Call a method…")),
     index ? await loadCard("Objects", findByIndex(context, name, index)) : list?.content,
   );
-  if (list?.continuesAt !== undefined) response.headers.set("Refresh", `0; url=${list.continuesAt}`);
-  return response;
 }
 
 function indexForm(context: Context, name: string, index: IndexInfo): Content {

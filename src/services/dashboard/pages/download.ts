@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import { classOf } from "../data/app.ts";
 import { scopeIn } from "../data/index-search.ts";
 import { csvLines } from "../data/lists/csv.ts";
-import { checkMigrated, mistakesOf } from "../data/lists/doubts.ts";
+import { mistakesOf } from "../data/lists/doubts.ts";
 import { queryIn } from "../data/lists/query.ts";
 import { sampleOf } from "../data/lists/read.ts";
 import { summarize } from "../data/lists/summary.ts";
@@ -22,7 +22,6 @@ export async function download(context: Context): Promise<Response> {
   const objects = context.app.objects(info.name);
   const params = new URLSearchParams([...context.params].filter(([name]) => name !== "sum" && name !== "by"));
   const query = queryIn(params, (await scopeIn(params, objects, info)).scope);
-  await checkMigrated(objects, query);
   if (query.paths.length > 0 && !context.params.has("checked")) {
     // A mistake can have a page only before the download begins. The list's link needs no check, and its count may have read more.
     const search = { objects, info, query, sample: await sampleOf(objects), since };

@@ -7,7 +7,7 @@ import { type Context, urlOf } from "../context.ts";
 import type { Fields } from "../data/app.ts";
 import { scopeIn } from "../data/index-search.ts";
 import { decodeSummary, encodeSummary } from "../data/lists/continuation.ts";
-import { checkMigrated, mistakesOf, warningsOf } from "../data/lists/doubts.ts";
+import { mistakesOf, warningsOf } from "../data/lists/doubts.ts";
 import { queryIn } from "../data/lists/query.ts";
 import { pathsIn, readerOf, sampleOf } from "../data/lists/read.ts";
 import { emptySummary, type Search, type Summary, summarize } from "../data/lists/summary.ts";
@@ -34,11 +34,10 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
   const { app, params } = context;
   const objects = app.objects(info.name);
   const sample = await sampleOf(objects);
-  const form = filterForm(context, info.name, [...pathsIn(sample), ...info.indexes.flatMap(({ fields }) => fields)]);
+  const form = filterForm(context, info, [...pathsIn(sample), ...info.indexes.flatMap(({ fields }) => fields)]);
   try {
     const { scope, warnings } = await scopeIn(params, objects, info);
     const search = { objects, info, query: queryIn(params, scope), sample, since };
-    await checkMigrated(objects, search.query);
     const counted = params.get("counted");
     const summary = await summarize(search, counted === null ? undefined : decodeSummary(app, search, counted));
     const mistakes = summary.skip === undefined ? mistakesOf(search, summary) : [];

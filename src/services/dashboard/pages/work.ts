@@ -4,12 +4,15 @@ import type { Context } from "../context.ts";
 import { countWork, scanWork } from "../data/scans.ts";
 import type { Tally } from "../data/tally.ts";
 import { type Selection, selectionIn, type WorkKind } from "../data/work.ts";
+import { statusOf } from "../http/errors.ts";
 import {
   actionLink,
   badge,
   buttons,
   type Content,
   card,
+  chip,
+  failure,
   input,
   link,
   note,
@@ -17,7 +20,6 @@ import {
   tabs,
 } from "../view/elements.ts";
 import { heading, page } from "../view/layout.ts";
-import { cut } from "../view/text.ts";
 import { conditionsOf, continueCount, formatTally, pauseLink, scheduledList, workList } from "../view/work.ts";
 
 const PAGE_SIZE = 25;
@@ -31,8 +33,17 @@ const STATES = {
 };
 
 export async function workPage(context: Context, kind: WorkKind): Promise<Response> {
+  const isTyped = context.params.has("typed");
+  const selection = isTyped ? await typedSelection(context) : selectionIn(context.params);
+  return listPage(context, kind, selection).catch((error: unknown) => {
+    if (!isTyped || statusOf(error) !== 400) throw error;
+    const options = { title: kind.title, section: kind.title, status: 400 };
+    return page(context, options, heading(kind.title), failure(error), filters(context, kind, selection, true));
+  });
+}
+
+async function listPage(context: Context, kind: WorkKind, selection: Selection): Promise<Response> {
   const { app, params } = context;
-  const selection = params.has("typed") ? await typedSelection(context) : selectionIn(params);
   const [found, tally, queue] = await Promise.all([
     scanWork(app, kind, selection, PAGE_SIZE, params.get("after") ?? undefined),
     countWork(app, kind, selection, params.get("counted")),
@@ -103,26 +114,29 @@ function bulkActions(
   );
 }
 
-/** A form that adds conditions, and a link that removes each. */
-function filters(context: Context, kind: WorkKind, selection: Selection): Content {
-  const { state: _state, ...conditions } = selection;
-  const chips = conditionsOf(conditions).map(([name, label, value]) => {
-    const rest = { ...selection, [name]: undefined, ...(name === "class" && { id: undefined }) };
-    return link(
-      context,
-      [kind.page, rest],
-      `${name === "errorGroup" ? label : name}: “${cut(value, 80)}” ×`,
-      "button chip",
-    );
+/**
+ * A form that adds conditions, and a link that removes each.
+ * @param isRefused whether the form has its own conditions in its fields, so that the user can correct them.
+ */
+function filters(context: Context, kind: WorkKind, selection: Selection, isRefused = false): Content {
+  const inputs = [
+    kind.noun === "task" ? (["queue", "Queue"] as const) : (["class", "Class"] as const),
+    ["error", "Error contains"],
+    ["from", "Failed since (UTC)", "YYYY-MM-DD hh:mm"],
+    ["to", "Failed before (UTC)", "YYYY-MM-DD hh:mm"],
+  ] as const;
+  const fields = inputs.map(([name, label, format]) =>
+    input(label, name, (isRefused && selection[name]) || "", format),
+  );
+  const isInField = (name: string) => isRefused && inputs.some(([one]) => one === name);
+  const kept: Selection = Object.fromEntries(Object.entries(selection).filter(([name]) => !isInField(name)));
+  const { state: _state, ...conditions } = kept;
+  const chips = conditionsOf(isRefused ? kept : conditions).map(([name, label, value]) => {
+    const rest = { ...kept, [name]: undefined, ...(name === "class" && { id: undefined }) };
+    return chip(context, [kind.page, rest], name === "error" ? name : label, value);
   });
-  const fields = [
-    kind.noun === "task" ? input("Queue", "queue", "") : input("Class", "class", ""),
-    input("Error contains", "error", ""),
-    input("Failed since (UTC)", "from", "", "YYYY-MM-DD hh:mm"),
-    input("Failed before (UTC)", "to", "", "YYYY-MM-DD hh:mm"),
-  ];
   return [
-    searchForm(context, [kind.page, { ...selection, typed: 1 }], fields, "Filter"),
+    searchForm(context, [kind.page, { ...kept, typed: 1 }], fields, "Filter"),
     chips.length > 0 && buttons(chips),
   ];
 }

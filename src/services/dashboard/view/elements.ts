@@ -18,6 +18,11 @@ export function actionLink(context: Context, target: Target, label: string, styl
   return context.canWrite && link(context, target, label, `button ${style}`);
 }
 
+/** A condition that is in force. @param without the same page without it. */
+export function chip(context: Context, without: Target, label: string, value: string): Html {
+  return link(context, without, `${label}: “${cut(value, 80)}” ×`, "button chip");
+}
+
 /** The parameter `once` identifies this rendering of the form. */
 export function postForm(context: Context, [page, query]: Target, content: Content): Content {
   const url = urlOf(context, [page, { once: randomUUID(), ...query }]);

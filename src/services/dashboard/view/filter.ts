@@ -1,5 +1,6 @@
 import { html } from "hono/html";
 import { formatCount, plural } from "../../../base/quantities.ts";
+import type { ClassInfo } from "../../../index.ts";
 import { type Context, urlOf } from "../context.ts";
 import { scopeParams } from "../data/index-search.ts";
 import { TESTS } from "../data/lists/conditions.ts";
@@ -8,13 +9,14 @@ import { compare } from "../data/lists/keys.ts";
 import { type ListQuery, MAX_CONDITIONS, rowsIn } from "../data/lists/query.ts";
 import { keyOfGroup, type Summary } from "../data/lists/summary.ts";
 import { pick } from "../http/params.ts";
-import { type Content, carried, input, link, note, table } from "./elements.ts";
+import { buttons, type Content, carried, chip, input, link, note, table } from "./elements.ts";
 import { cut } from "./text.ts";
 import { showValue } from "./value.ts";
 
 /** The conditions so far, a row for one more, and what to total. @param paths the suggestions for a field. */
-export function filterForm(context: Context, className: string, paths: readonly string[]): Content {
+export function filterForm(context: Context, info: ClassInfo, paths: readonly string[]): Content {
   const { params } = context;
+  const className = info.name;
   const field = (label: string, name: string, value: string | null) =>
     html`<label>${label}<input name="${name}" value="${value}" list="fields" autocapitalize="off" autocomplete="off"></label>`;
   const filled = rowsIn(params);
@@ -30,8 +32,23 @@ export function filterForm(context: Context, className: string, paths: readonly 
   const suggestions = html`<datalist id="fields">${[...new Set(paths)].map((path) => html`<option value="${path}">`)}</datalist>`;
   const { within, ...search } = scopeParams(params);
   const back = link(context, ["objects", { class: className, index: within, ...search }], `the list of ${within}`);
-  const scope = within !== undefined && note(html`Only the objects in ${back}.`);
-  return html`${scope}<form method="get" action="${urlOf(context, ["objects"])}">${carried({ class: className, within, ...search, ...pick(params, ["prefix"]) })}${conditions}${totals}${suggestions}</form>`;
+  const scope = within !== undefined && note(html`Only the objects in ${back}${describeSearch(info, params)}.`);
+  const prefix = params.get("prefix");
+  const all = { ...Object.fromEntries(params), prefix: undefined, after: undefined, counted: undefined };
+  const ids = prefix !== null && buttons(chip(context, ["objects", all], "id begins with", prefix));
+  return html`${scope}${ids}<form method="get" action="${urlOf(context, ["objects"])}">${carried({ class: className, within, ...search, ...pick(params, ["prefix"]) })}${conditions}${totals}${suggestions}</form>`;
+}
+
+/** The keys and the range to which the list of an index is limited. */
+function describeSearch({ indexes }: ClassInfo, params: URLSearchParams): string {
+  const fields = indexes.find(({ name }) => name === params.get("within"))?.fields ?? [];
+  const ranged = fields.find((_, at) => !params.has(`key${at}`));
+  const parts = [
+    ...fields.map((path, at) => [`${path} is`, params.get(`key${at}`)]),
+    [`${ranged} is from`, params.get("from")],
+    [`${ranged} is before`, params.get("to")],
+  ].flatMap(([label, value]) => (value === null ? [] : `${label} “${value}”`));
+  return parts.length === 0 ? "" : `, where ${parts.join(" and ")}`;
 }
 
 export function warning(text: string | undefined): Content {

@@ -8,8 +8,11 @@ import { noticeIn } from "./notices.ts";
 import { REFRESH } from "./refresh.ts";
 import { STYLE } from "./style.ts";
 
+/** A browser cannot go back to the answer to a POST, which it may not store. This turns that entry into a GET of the form. */
+const TO_FORM = `history.replaceState(null, "", location.pathname.replace(/\\/review$/, "") + location.search);`;
+
 /** Not a tagged template, since the bundler turns one that ends a script into a call of its own runtime. */
-const SCRIPT = raw(`<script type="module">${REFRESH}</script>`);
+const scriptOf = (source: string) => raw(`<script type="module">${source}</script>`);
 
 const hashOf = (source: string) => `'sha256-${createHash("sha256").update(source).digest("base64")}'`;
 
@@ -18,7 +21,7 @@ export const HEADERS = {
   "Content-Security-Policy": [
     "default-src 'none'",
     `style-src ${hashOf(STYLE)}`,
-    `script-src ${hashOf(REFRESH)}`,
+    `script-src ${hashOf(REFRESH)} ${hashOf(TO_FORM)}`,
     "connect-src 'self'",
     "img-src data:",
     "form-action 'self'",
@@ -47,14 +50,18 @@ interface PageOptions {
   readonly status?: number;
   /** Only for pages without fields to fill in, since a refresh replaces the content. */
   readonly refreshSeconds?: number;
+  /** For the answer to a POST: whether going back to it, or reloading it, leads to the action's first page. */
+  readonly returnsToForm?: boolean;
+  /** The URL that the browser loads next by itself. */
+  readonly continuesAt?: string | undefined;
 }
 
 export async function page(context: Context, options: PageOptions, ...content: Content[]): Promise<Response> {
-  const { title, section, status = 200, refreshSeconds } = options;
+  const { title, section, status = 200, refreshSeconds, returnsToForm, continuesAt } = options;
   const sections = Object.entries(SECTIONS).filter(([name]) => name !== "Objects" || context.app.classes().length > 0);
   const refresh =
     refreshSeconds !== undefined &&
-    html`${SCRIPT}<noscript><meta http-equiv="refresh" content="${refreshSeconds}"></noscript>`;
+    html`${scriptOf(REFRESH)}<noscript><meta http-equiv="refresh" content="${refreshSeconds}"></noscript>`;
   const document = await html`<!doctype html>
 <html lang="en">
 <head>
@@ -64,7 +71,7 @@ export async function page(context: Context, options: PageOptions, ...content: C
 <title>${title} · flotilla</title>
 <link rel="icon" href="data:,">
 <style>${raw(STYLE)}</style>
-${refresh}
+${refresh}${returnsToForm && scriptOf(TO_FORM)}
 </head>
 <body>
 <header>
@@ -78,7 +85,11 @@ ${tabs(
 <main data-refresh="${refreshSeconds}">${noticeIn(context)}${content}</main>
 </body>
 </html>`;
-  return new Response(document.toString(), { status, headers: { "Content-Type": "text/html; charset=utf-8" } });
+  const headers = {
+    "Content-Type": "text/html; charset=utf-8",
+    ...(continuesAt && { Refresh: `0; url=${continuesAt}` }),
+  };
+  return new Response(document.toString(), { status, headers });
 }
 
 export function heading(title: Content, actions?: Content): Content {

@@ -17,6 +17,11 @@ const NOTICES = new Map<string | null, (count: number) => string>([
   ["edit", () => "Saved the change."],
   ["take-back", () => "Took the entry back."],
   ["erase", (count) => `Erased the object, and cancelled ${plural(count, "task")}. A purge completes the erasure.`],
+  [
+    "erase-absent",
+    (count) =>
+      `No object with this id existed. Removed any history and events of it, and cancelled ${plural(count, "task")}.`,
+  ],
 ]);
 
 export function noticeIn({ params }: Context): Content {

@@ -1,5 +1,5 @@
 /**
- * The only script in the browser. Unlike a reload, it keeps trying while the server is down, and marks the page as out of
+ * The script that keeps a page current. Unlike a reload, it keeps trying while the server is down, and marks the page as out of
  * date meanwhile. It leaves selected text and the keyboard's focus alone.
  *
  * It navigates when the answer is a refusal, a redirect or a page that is not the dashboard's, so that the user sees the

@@ -5,7 +5,7 @@ import type { Context } from "../context.ts";
 import type { FoundWork } from "../data/scans.ts";
 import { encodeTally, otherMessages, type Tally } from "../data/tally.ts";
 import { type Selection, selectionOf, stateOf, type WorkItem, type WorkKind } from "../data/work.ts";
-import { queryOf } from "../http/params.ts";
+import { queryOf, type Target } from "../http/params.ts";
 import { actionLink, badge, buttons, type Content, link, note, postForm, table } from "./elements.ts";
 import { cut } from "./text.ts";
 import { showTime, showValue } from "./value.ts";
@@ -70,7 +70,11 @@ export function workItem(context: Context, item: WorkItem, actions?: Content): C
   return html`<article><header><div>${badge(stateOf(item))} <b>${name}</b> ${object} <small>${key}</small></div>${actions}</header>${table([], rows, "pairs")}</article>\n`;
 }
 
-const CONDITIONS: Readonly<Record<string, string>> = { error: "error contains", errorGroup: "error is like" };
+const CONDITIONS: Readonly<Record<string, string>> = {
+  error: "error contains",
+  exactError: "error is",
+  errorGroup: "error is like",
+};
 
 /** The conditions of a selection, with their labels. */
 export function conditionsOf(selection: Selection): [name: string, label: string, value: string][] {
@@ -86,7 +90,7 @@ export function messageList(context: Context, kind: WorkKind, selection: Selecti
   const isExact = tally.next === undefined && others === 0;
   const rows = tally.messages.map(([error, count]) => {
     const size = badge(`${formatCount(count)}${isExact ? "" : "+"}`, "failed");
-    const label = link(context, [kind.page, { ...selection, error }], html`<code>${error}</code>`);
+    const label = link(context, [kind.page, { ...selection, exactError: error }], html`<code>${error}</code>`);
     return html`<article>${size} ${label}</article>\n`;
   });
   const mayBeCut = tally.messages.some(([error]) => error.length >= MESSAGE_LENGTH - 1);
@@ -128,12 +132,16 @@ export function formatTally({ total, isExact }: Tally, noun: string): string {
   return total === 0 ? `an unknown number of ${noun}s` : `at least ${plural(total, noun)}`;
 }
 
+/** The current page, with a count that goes on from this one. */
+export function continuationOf({ params }: Context, page: string, tally: Tally): Target {
+  return [page, { ...Object.fromEntries(params), done: undefined, counted: encodeTally(tally) }];
+}
+
 /** Offers to continue a count on the current page, if it has not finished. */
 export function continueCount(context: Context, page: string, tally: Tally): Content {
   if (tally.next === undefined) return false;
-  const query = { ...Object.fromEntries(context.params), done: undefined, counted: encodeTally(tally) };
   return note([
     `The count ${tally.isExact ? "by error " : ""}has not finished. `,
-    link(context, [page, query], "Continue counting"),
+    link(context, continuationOf(context, page, tally), "Continue counting"),
   ]);
 }

@@ -1,9 +1,7 @@
 import { similarName } from "../../../../base/options/misspelling.ts";
 import { plural } from "../../../../base/quantities.ts";
-import { type AnyObjects, READ } from "../app.ts";
 import { type Condition, TESTS } from "./conditions.ts";
 import type { Kind } from "./keys.ts";
-import type { ListQuery } from "./query.ts";
 import { pathsIn } from "./read.ts";
 import type { Search, Seen, Summary } from "./summary.ts";
 
@@ -55,9 +53,4 @@ export function warningsOf({ query }: Search, { seen, notNumbers }: Summary): st
   });
   const unadded = notNumbers > 0 && `${objects(notNumbers)} no number in ${query.sum}. The total leaves those out.`;
   return [...warnings, unadded].filter((warning) => typeof warning === "string");
-}
-
-/** A list that reads no field is only one of ids. @throws RaftError if its result depends on objects that are not migrated. */
-export async function checkMigrated(objects: AnyObjects, { paths }: ListQuery): Promise<void> {
-  if (paths.length > 0) await objects.checkMigrated(paths, READ);
 }

@@ -22,14 +22,19 @@ interface Batch {
   readonly last: string;
 }
 
-/** Reads objects by their ids. An object may have 64 MiB, so batches begin small, and grow while the objects are small. */
+/**
+ * Reads objects by their ids, each as a call would find it, so that no list mixes versions. An object may have 64 MiB, so
+ * batches begin small, and grow while the objects are small.
+ */
 export function readerOf(objects: AnyObjects, options: ObjectCallOptions = READ) {
   let size = 1;
   return async function* (ids: readonly string[]): AsyncGenerator<Batch> {
     for (let at = 0; at < ids.length;) {
       const some = ids.slice(at, at + size);
       at += size;
-      const all = await Promise.all(some.map(async (id) => ({ id, fields: await objects.fields(id, options) })));
+      const all = await Promise.all(
+        some.map(async (id) => ({ id, fields: (await objects.loaded(id, options))?.fields })),
+      );
       const items = all.filter((item): item is Item => item.fields !== undefined);
       const largest = Math.max(1, ...items.map(({ fields }) => bytesOf(fields, 4)));
       size = Math.min(4 * size, MAX_BATCH, Math.ceil(BATCH_BYTES / largest));
