@@ -5,6 +5,8 @@ import { HOUR_MS } from "../store/activity/format.ts";
 /** How many groups of errors are remembered in all, and how many characters of each one's latest text. */
 const MAX_GROUPS = 1_000;
 const TEXT_LENGTH = 300;
+/** How many of a group's latest texts are counted one by one. */
+const MAX_TEXTS = 16;
 
 export interface Seen {
   readonly source: string;
@@ -12,6 +14,10 @@ export interface Seen {
   readonly isFault: boolean;
   readonly count: number;
   readonly at: number;
+  /** Its latest texts, the least recent first. A retry adds nothing to their counts, so they count tasks, timers or calls. */
+  readonly texts: Map<string, { readonly count: number; readonly at: number }>;
+  /** The sum of those counts for the texts that it no longer has. */
+  readonly others: number;
 }
 
 /**
@@ -30,13 +36,21 @@ export class RecentErrors {
   }
 
   /** @param source names a queue, a class or a method. @param now on the wall clock. */
-  add(source: string, error: string, isFault: boolean, now: number): void {
+  add(source: string, error: string, isFault: boolean, now: number, isRetry = false): void {
     this.#expire(now);
     const text = printed(error, TEXT_LENGTH);
     const key = `${source}\0${errorGroupOf(text)}`;
-    const count = (this.#groups.get(key)?.count ?? 0) + 1;
+    let { count = 0, others = 0, texts = new Map() as Seen["texts"] } = this.#groups.get(key) ?? {};
+    const before = texts.get(text)?.count ?? 0;
+    texts.delete(text);
+    texts.set(text, { count: before + Number(!isRetry), at: now });
+    for (const [old, dropped] of texts) {
+      if (texts.size <= MAX_TEXTS) break;
+      texts.delete(old);
+      others += dropped.count;
+    }
     this.#groups.delete(key);
-    this.#groups.set(key, { source, text, isFault, count, at: now });
+    this.#groups.set(key, { source, text, isFault, count: count + 1, at: now, texts, others });
   }
 
   /** The source's groups, the largest first. */

@@ -80,6 +80,8 @@ export class RunningConsumer<Event> implements EventConsumer {
   readonly ended: Promise<void>;
   /** How often the handler has failed on the event that is being delivered. */
   failures = 0;
+  /** The latest of those errors. */
+  error: string | undefined;
   readonly #host: ConsumerHost;
   readonly #handler: EventHandler<Event>;
   readonly #leaseMs: number;
@@ -197,7 +199,7 @@ export class RunningConsumer<Event> implements EventConsumer {
       for (let at = 0; at < page.events.length; at++) if (!(await this.#handle(page, at, delivery.signal))) break;
     } finally {
       clearInterval(renewals);
-      this.failures = 0;
+      [this.failures, this.error] = [0, undefined];
     }
     await this.#renewal;
     if (!this.#stopping.signal.aborted && this.#seen?.holder === this.#id) await this.#renew();
@@ -206,7 +208,7 @@ export class RunningConsumer<Event> implements EventConsumer {
   /** Calls the handler until it succeeds, or the event is erased. @returns false if the delivery has ended first. */
   async #handle(page: EventPage, at: number, signal: AbortSignal): Promise<boolean> {
     const { session, descriptions, observe } = this.#host;
-    for (this.failures = 0; ;) {
+    for ([this.failures, this.error] = [0, undefined]; ;) {
       const isSkipped = await isErased(session, page, at, signal);
       if (performance.now() > this.#leasedUntil) await this.#renew();
       if (signal.aborted || this.#stopping.signal.aborted || this.#seen === null) return false;
@@ -226,7 +228,8 @@ export class RunningConsumer<Event> implements EventConsumer {
         if (signal.aborted) return false;
         const waitMs = backoff(RETRY_MS, this.failures++);
         const message = this.#describe("failed on", attempt, `, and retries in ${waitMs} ms: ${messageOf(cause)}`);
-        const kind = { source: `consumer ${this.#seen?.name}`, text: headlineOf(cause) };
+        this.error = headlineOf(cause);
+        const kind = { source: `consumer ${this.#seen?.name}`, text: this.error };
         this.#host.warn(new RaftError("ERR_MACHINE_THREW", message, { cause }), kind);
         await sleep(NODE_CLOCK, waitMs, signal);
       }

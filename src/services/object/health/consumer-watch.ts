@@ -1,3 +1,4 @@
+import { printed } from "../../../base/errors/thrown.ts";
 import { counted, formatDuration } from "../../../base/quantities.ts";
 import { type Health, type HealthProblem, warning } from "../../../cluster/monitoring/health-report.ts";
 import type { ConsumerInfo } from "../events/consumer-info.ts";
@@ -6,6 +7,8 @@ import { MAX_EVENTS } from "../store/events/event-log.ts";
 /** A handler that has failed this often on one event is reported before the event is overdue. */
 const MANY_FAILURES = 3;
 
+const ERROR_LENGTH = 300;
+
 const ADVICE =
   "The log has its errors. Fix or start its handler, skip an event that it cannot handle, or remove a consumer that you have retired.";
 
@@ -13,6 +16,8 @@ const ADVICE =
 export interface WatchedConsumer extends ConsumerInfo {
   /** How often the handler has failed on its current event in this process; undefined if this process does not run it. */
   readonly failures: number | undefined;
+  /** The latest of those errors. */
+  readonly error?: string | undefined;
 }
 
 /** An observation that a consumer had yet to handle the events up to `position`. */
@@ -36,7 +41,7 @@ export class ConsumerWatch {
     const unseen: string[] = [];
     const marks = new Map<string, Mark>();
     for (const consumer of consumers) {
-      const { name, next, lag } = consumer;
+      const { name, next, lag, error } = consumer;
       if (next === undefined) continue;
       const earlier = this.#marks.get(name);
       const mark =
@@ -44,8 +49,9 @@ export class ConsumerWatch {
       marks.set(name, mark);
       const finding = findingOf(consumer, isAlone, now - mark.time, overdueMs);
       const behind = `The consumer ${name} is ${counted(lag, "event")} behind`;
+      const advice = error === undefined ? ADVICE : `${ADVICE} Its last attempt threw ${printed(error, ERROR_LENGTH)}`;
       if (finding !== undefined)
-        problems.push({ ...warning("consumer-lag", behind + finding, ADVICE), consumer: name });
+        problems.push({ ...warning("consumer-lag", behind + finding, advice), consumer: name });
       else if (consumer.failures === undefined)
         unseen.push(`${behind}. Only a process that runs it sees whether it fails.`);
     }

@@ -24,6 +24,8 @@ export interface Outage {
   readonly method: string | undefined;
   readonly attempts: number;
   readonly failed: number;
+  /** When the first minute of those attempts began, in milliseconds since 1970. */
+  readonly since: number;
   /** Whether several items have failed that are not among the failed work now: they are retrying, or have ended with `onFailure`. */
   readonly isWidespread: boolean;
 }
@@ -82,7 +84,9 @@ function outageIn(minutes: readonly Minute[], method: string | undefined, now: n
     const lead = faults - rule.success * successes - rule.other * (failed - faults);
     if (!isEarly && lead >= (earlier === undefined && successes === 0 ? FEW : rule.lead)) {
       const isWidespread = (items & (items - 1)) !== 0;
-      return lasts(minutes.slice(0, index + 1), now) ? { method, attempts, failed, isWidespread } : undefined;
+      return lasts(minutes.slice(0, index + 1), now)
+        ? { method, attempts, failed, since: minute.at, isWidespread }
+        : undefined;
     }
     if (isSample || successes - faults >= FEW) break;
   }
