@@ -1,4 +1,3 @@
-import { formatSeconds } from "../../../base/quantities.ts";
 import type { MessageType } from "../../../raft/message.ts";
 import type { Role } from "../../../raft/state.ts";
 import { CRASH_POINTS, type CrashPoint, RARE_POINTS, rolesAt } from "./crash-points.ts";
@@ -305,23 +304,4 @@ function drawFault(draw: Draw, kind: DrawnKind, { peers, electionMs }: FaultOpti
     case "snapshot":
       return { kind, victim: victim() };
   }
-}
-
-/** Describes a fault in one line of text. */
-export function describeFault({ atMs, ...fault }: PlannedFault): string {
-  const { kind, ...rest } = fault;
-  const details = Object.entries(rest)
-    .filter(([, value]) => value !== undefined && value !== 0)
-    .map(([name, value]) => `${name} ${formatDetail(name, value)}`);
-  return `at ${formatSeconds(atMs, 3)} ${kind}: ${details.join(", ")}`;
-}
-
-function formatDetail(name: string, value: unknown): string {
-  if (Array.isArray(value)) return value.map(formatPeer).join(" ");
-  if (name === "victim") return formatPeer(value);
-  return typeof value === "number" ? String(Math.round(value * 100) / 100) : String(value);
-}
-
-function formatPeer(value: unknown): string {
-  return typeof value === "number" ? `p${value + 1}` : String(value);
 }

@@ -5,7 +5,7 @@ import type { Operator } from "./operator.ts";
 import type { SimPeer } from "./sim-peer.ts";
 
 /** How long a crash waits for the victim to pass its point before it is cancelled. */
-const MAX_WAIT_MS = 8_000;
+export const MAX_WAIT_MS = 8_000;
 /** The points that a peer passes when it takes a snapshot. */
 const SNAPSHOT_POINTS = /freeze|chunk|snapshot|compaction/;
 

@@ -1,6 +1,7 @@
+import { formatSeconds } from "../../../base/quantities.ts";
 import type { CheckName } from "./checks/violation.ts";
 import { lastSteps } from "./deploy/steps.ts";
-import { describeFault } from "./faults.ts";
+import { describeFault } from "./describe-fault.ts";
 import { drawPlan, type Plan } from "./plan.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
@@ -22,7 +23,7 @@ export interface SimulationFailure {
   readonly quiesce?: boolean;
   /** The `flotilla simulate` options that reproduce the failure. */
   readonly replay: string;
-  /** The faults of this part up to the failure, one per line. A solo run has none. */
+  /** The faults of this part up to the failure, in plain words and in order of time, one per line. A solo run has none. */
   readonly faults: readonly string[];
   /**
    * The last `traceLines` events of the run, with a line for each event and a column for each peer. For a solo run, the
@@ -79,7 +80,6 @@ export async function investigate(
   const { trace = [], steps } = step ? await traceUpTo(step) : traced;
   // A non-deterministic machine may not fail again. In that case, report the earlier result.
   const result = traced.result.violation === undefined ? (failed ?? traced.result) : traced.result;
-  const faults = reducePlan(plan, reduction).faults.filter(({ atMs }) => atMs <= (result.violation?.atMs ?? atMs));
   return {
     seed,
     result,
@@ -87,9 +87,20 @@ export async function investigate(
     quiesce: plan.quiesce,
     trace,
     replay: replayOf(plan, reduction, setup, result.violation?.check),
-    faults: faults.map(describeFault),
+    faults: faultsUpTo(result.violation?.atMs ?? Number.POSITIVE_INFINITY, reducePlan(plan, reduction)),
     ...(steps && { commands: lastSteps(steps, record).map(describeStep) }),
   };
+}
+
+/** The lines of `SimulationFailure.faults`. The recovery overrides the durations of the faults, so it has a line too. */
+function faultsUpTo(failedAtMs: number, { faults, forMs }: Plan): string[] {
+  const begun = faults.filter(({ atMs }) => atMs <= failedAtMs).sort((one, other) => one.atMs - other.atMs);
+  const lines = begun.map((fault) => describeFault(fault));
+  if (lines.length === 0 || failedAtMs <= forMs) return lines;
+  return [
+    ...lines,
+    `after ${formatSeconds(forMs, 3)}: a majority is healed, and the other peers once it has committed`,
+  ];
 }
 
 function replayOf(

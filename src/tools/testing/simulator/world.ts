@@ -14,9 +14,10 @@ import type { KeyValueInput } from "../linearizability/key-value.ts";
 import { Checker } from "./checks/checker.ts";
 import { Leases } from "./checks/leases.ts";
 import type { FaultEnvironment } from "./compound-faults.ts";
+import { describeFault, describePoint } from "./describe-fault.ts";
 import { Draw } from "./draw.ts";
 import { EventQueue } from "./event-queue.ts";
-import { describeFault, type Victim } from "./faults.ts";
+import type { Victim } from "./faults.ts";
 import { inflict } from "./inflict.ts";
 import { Operator } from "./operator.ts";
 import type { Plan } from "./plan.ts";
@@ -37,6 +38,8 @@ export interface Watcher {
   step(peer: string, step: TraceStep): void;
   /** Any other event, such as a fault. `peer` is undefined if it concerns several peers. */
   note(peer: string | undefined, at: number, text: string): void;
+  /** Called between any two events, to look at the faults that are in effect. It must change nothing. */
+  observe?(world: World): void;
   /** The clients' history is not linearizable. */
   illegal?(violations: readonly Illegal<KeyValueInput, unknown>[]): void;
 }
@@ -161,7 +164,8 @@ export class World {
     for (const peer of this.peers) this.queue.add(this.#draw.between([0, 5]), () => peer.start());
     for (const fault of plan.faults)
       this.#addFaultEvent(fault.atMs, () => {
-        if (watcher !== undefined) this.#note(undefined, describeFault(fault));
+        if (watcher !== undefined)
+          this.#note(undefined, describeFault(fault, `the leader (${this.leader?.id ?? "none now"})`));
         inflict({ ...this.#environment, operator: this.#operator }, fault);
       });
     this.clients.start();
@@ -177,9 +181,12 @@ export class World {
    * @throws Violation as soon as a check fails.
    */
   run(until: number, isDone?: () => boolean): void {
+    const { watcher } = this.#options;
+    watcher?.observe?.(this);
     for (;;) {
       Pulse.current.step(this.queue.now);
       const more = this.queue.step(until);
+      watcher?.observe?.(this);
       if (this.#violation !== undefined) throw this.#violation;
       if (!more || isDone?.()) return;
     }
@@ -453,7 +460,8 @@ export class World {
     if (this.peers.every((each) => each.process === undefined && each.lingering === undefined)) {
       for (const each of this.peers) each.isCold = true;
     }
-    this.#note(peer, `** dies: ${point}${peer.isGivenUp ? ", and is marked as failed" : ""}`);
+    const cause = point === "disk" ? "of an error, such as a failed write" : describePoint(point);
+    this.#note(peer, `** dies: ${cause}${peer.isGivenUp ? ", and is marked as failed" : ""}`);
     if (process !== undefined && this.plan.news) {
       const down = { kind: "down", peer: peer.id, incarnation: process.incarnation } as const;
       for (const other of this.peers) {
