@@ -13,6 +13,7 @@ import { type SimulateOptions, simulate } from "../tools/testing/simulator/simul
 import { integer } from "../tools/text/parsers.ts";
 import { UsageError } from "../tools/text/usage-error.ts";
 import { declareCommand, runDeclared } from "./declaration.ts";
+import { checkPagePath, removeOldPage } from "./failure-file.ts";
 import { interruptible } from "./interrupt.ts";
 import { type Output, stderr, stdout } from "./output.ts";
 import { asPath } from "./values.ts";
@@ -70,7 +71,11 @@ export function simulateSeeds(args: string[]): Promise<number> {
     .option("--no-quiesce", "in no seed (default: in half of the seeds; never with --conformance)")
     .option("--no-compare-results", "accepts results and answers that differ between peers")
     .option("--trace <n>", "how many of a failed run's last events to print (default: 20)", integer(1, 1_000_000))
-    .option("--page <file>", "writes the first failure as an HTML file, in which it can be read step by step", asPath)
+    .option(
+      "--page <file>",
+      "writes the first failure as HTML to read step by step, or deletes an old page if all holds",
+      asPath,
+    )
     .option("--json", "prints the whole result as one JSON document")
     .optionsGroup("The printed command that replays a failure leaves out what the failure does not need:")
     .option("--keep <indexes>", "injects only these of the seed's faults, such as 0,4, or none", parseIndexes)
@@ -101,26 +106,40 @@ function optionsOf(values: Values): SimulateOptions {
 
 async function runSeeds(values: Values, signal: AbortSignal): Promise<number> {
   const options = optionsOf(values);
+  if (values.page !== undefined) await checkPagePath(values.page);
   const began = performance.now();
   const progress = progressOn(stderr, values.seeds[1] - values.seeds[0] + 1);
   try {
     const report = await simulate({ ...options, signal, ...progress.listeners }).catch(reportOfFailure);
     progress.end();
     const wallSeconds = (performance.now() - began) / 1_000;
-    const [failure] = report.failures;
-    if (values.page !== undefined && failure !== undefined) {
-      const drawing = { ...options, threads: options.threads ?? 1 };
-      await writeFile(values.page, await drawFailure(failure, drawing, commandOf(failure, values)));
-    }
     stdout.write(
       values.json ? `${toJsonText({ ...report, wallSeconds }, 2)}\n` : formatReport(report, wallSeconds, values),
     );
+    if (values.page !== undefined) {
+      const news = await updatePage(values.page, report, options, values);
+      (values.json ? stderr : stdout).write(`${news}\n`);
+    }
     return report.failures.length > 0 ? 1 : 0;
   } catch (error) {
     progress.end();
     if (error instanceof RaftError && error.code === "ERR_INVALID_OPTION") throw new UsageError(error.message);
     throw error;
   }
+}
+
+/** Writes the page of the first failure, or deletes that of an earlier run. @returns what to tell the user. */
+async function updatePage(path: string, report: SimulationReport, options: SimulateOptions, modules: Modules) {
+  const [failure] = report.failures;
+  if (failure === undefined) {
+    const isRemoved = await removeOldPage(path);
+    return isRemoved
+      ? `nothing failed, so the old page ${resolve(path)} is deleted`
+      : "nothing failed, so there is no page";
+  }
+  const drawing = { ...options, threads: options.threads ?? 1 };
+  await writeFile(path, await drawFailure(failure, drawing, commandOf(failure, modules)));
+  return `the page of seed ${failure.seed} is ${resolve(path)}`;
 }
 
 function reportOfFailure(error: unknown): SimulationReport {
@@ -135,7 +154,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, modules: Mo
     const { seed, result, faults, trace, steps, commands = [] } = failure;
     const { check, message, atMs } = result.violation ?? { check: "", message: "", atMs: 0 };
     lines.push(`seed ${seed}: ${check}, after ${formatSeconds(atMs, 3)}`, `  ${message}`, "");
-    if (faults.length > 0) lines.push("the faults that are left:", ...faults.map((fault) => `  ${fault}`), "");
+    if (faults.length > 0) lines.push("the faults that lead to it:", ...faults.map((fault) => `  ${fault}`), "");
     if (commands.length > 0) lines.push("the last commands before and after the deploy:", ...commands, "");
     const part =
       steps?.length === trace.length ? "all steps" : `the last of ${steps?.length} steps (--trace <n> shows more)`;

@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
@@ -25,7 +25,16 @@ it.each([
   expect((error as Error).message).toBe(message);
 });
 
-it("simulate --page writes the first failure as a page", async () => {
+it.each(["no/such/folder/a.html", "nowhere/", "test", "package.json/a.html"])(
+  "--page %s is refused before the search",
+  async (path) => {
+    const error: unknown = await simulateSeeds(["--seeds", "1..1000000", "--page", path]).catch((thrown) => thrown);
+    expect(error).toBeInstanceOf(UsageError);
+    expect((error as Error).message).toContain(`"${path}"`);
+  },
+);
+
+it("simulate --page writes the first failure as a page, which a run that passes deletes", async () => {
   const folder = await mkdtemp(join(tmpdir(), "flotilla-simulate-test-"));
   const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
   try {
@@ -37,6 +46,15 @@ it("simulate --page writes the first failure as a page", async () => {
     const printed = write.mock.calls.join("");
     const command = /^ {2}(flotilla simulate .*)$/m.exec(printed)?.[1];
     expect(await readFile(file, "utf8")).toContain(`"command":"${command}"`);
+    expect(printed).toContain(file);
+
+    const pass = () => simulateSeeds(["--seeds", "1", "--for", "100ms", "--threads", "0", "--page", file]);
+    write.mockClear();
+    expect(await pass()).toBe(0);
+    expect(write.mock.calls.join("")).toContain(file);
+    expect([await pass(), await readdir(folder)]).toEqual([0, []]);
+    await writeFile(file, "no page");
+    expect([await pass(), await readFile(file, "utf8")]).toEqual([0, "no page"]);
   } finally {
     write.mockRestore();
     await rm(folder, { recursive: true });

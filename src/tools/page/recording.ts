@@ -29,3 +29,8 @@ export async function recordingHtml(recording: Recording, history = ""): Promise
   const page = (await pageHtml()).replace("</main>", () => `</main>${history === "" ? "" : element}`);
   return withData(page, "recording", recording);
 }
+
+/** Whether a text is a file of {@link recordingHtml}, of this version or an earlier one. */
+export function isRecordingHtml(text: string): boolean {
+  return text.startsWith("<!doctype html>") && text.includes('<script type="application/json" id="recording">{');
+}
