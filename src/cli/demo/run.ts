@@ -112,8 +112,7 @@ export async function run(options: RunOptions): Promise<DemoResult> {
     };
     // The first election is not slowed down, so that there is a cluster to look at.
     if (isSlow) await supervisor.leader({ signal });
-    const slow = isSlow ? { delayMs: SLOW_DELAY_MS, sendCommand } : {};
-    const pageOptions = { ...slow, destroyDisks: isTemporary };
+    const pageOptions = { delayMs: isSlow ? SLOW_DELAY_MS : 0, sendCommand, destroyDisks: isTemporary };
     if (viewing !== undefined) {
       const { openPage } = await import("../../tools/page/open-page.ts");
       page = await openPage(supervisor, pageOptions);

@@ -193,15 +193,15 @@ export class Controls {
         "this page has no command to send: open it with the option sendCommand",
       );
     }
-    let isKnown = false;
+    let last: Promise<void> | undefined;
     const record: CommandObserver = (command, result) => {
-      isKnown = true;
-      // `sendCommand` reports a failure, if it wants to.
+      last = result;
       this.#recorder.record({ kind: "command", literal: literalOf(command) }, () => result).catch(() => {});
     };
     // The commands of objects are internal, and mean nothing without the state that they were computed from.
     const hasObjects = kindOfModule(Supervisor.optionsOf(this.#supervisor).machine.module) === "objects";
     await (hasObjects ? sendCommand() : observeCommands(record, sendCommand));
-    if (!isKnown) await this.#recorder.record({ kind: "unknown-command" }, async () => {});
+    // `sendCommand` may have caught the error of its last attempt, and the page must not call that a success.
+    await (last ?? this.#recorder.record({ kind: "unknown-command" }, async () => {}));
   }
 }

@@ -11,11 +11,14 @@ import type { Message, PeerId } from "../../raft/message.ts";
 /** The kinds of messages that the page distinguishes. */
 export type Flow = "votes" | "entries" | "answers" | "snapshots" | "reads";
 
-/** The messages delivered in one direction of a link since the previous frame, by kind. Zero counts are omitted. */
+/** The traffic in one direction of a link. */
 export interface LinkFrame extends Pick<LinkStatus, "from" | "to" | "fault"> {
+  /** The messages delivered since the previous frame, by kind. Zero counts are omitted. */
   readonly flows: Readonly<Partial<Record<Flow, number>>>;
-  /** How many messages were lost since the previous frame. */
-  readonly lost: number;
+  /** How many messages were delivered in the last second. */
+  readonly perSecond: number;
+  /** How many were lost in that time. */
+  readonly lostPerSecond: number;
 }
 
 /** A message that was sent over a slow link. */
@@ -92,8 +95,8 @@ export interface Frame {
   readonly repairing: readonly PeerId[];
   /** The links with messages or a fault. */
   readonly links: readonly LinkFrame[];
-  /** Entries committed per second since the previous frame. */
-  readonly commits: number;
+  /** How many entries were committed in the last second. Undefined until the frames span one. */
+  readonly commits: number | undefined;
   /**
    * The median and 99th percentile latency of the commands acknowledged in the last second, in milliseconds. Undefined
    * if there were none.

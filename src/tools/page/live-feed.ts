@@ -95,8 +95,8 @@ export class LiveFeed {
   /** Sends frames until the last browser disconnects. */
   #show(): void {
     const unwatched = new AbortController();
-    this.#watch(AbortSignal.any([this.#over.signal, unwatched.signal]));
     const sampler = new Sampler(this.#supervisor);
+    this.#watch(AbortSignal.any([this.#over.signal, unwatched.signal])).finally(() => sampler[Symbol.dispose]());
     const next = () => {
       this.#timer = setTimeout(async () => {
         if (this.#viewers.size === 0) {

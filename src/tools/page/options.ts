@@ -11,7 +11,7 @@ export interface PageOptions {
    * heartbeats are drawn only if it has `trace: true`. Default 0.
    */
   readonly delayMs?: number | undefined;
-  /** Proposes one command, when the button "Send a command" is clicked. Default: there is no such button. */
+  /** Proposes one command, when the button "Send a command" is clicked. The page shows whether it has failed. Default: there is no such button. */
   readonly sendCommand?: (() => Promise<unknown>) | undefined;
   /**
    * Whether the page may delete a peer's store. It never deletes one that the majority needs. Default: only if the

@@ -80,7 +80,8 @@ test("with attach, allMetrics() and the page count the calls of the owner, also 
   await using attached = await open<{ Counter: typeof Counter }>(CLASSES, options);
   await expectComplete(owner, [...OF_ALL, ...OF_OWNER]);
   await expectComplete(attached, OF_ALL);
-  const sampler = new Sampler(owner.cluster.supervisor as Supervisor);
+  using sampler = new Sampler(owner.cluster.supervisor as Supervisor);
+  await owner.Counter.get("a").add();
   expect((await sampler.sample({ moments: [], flights: [], repairing: [] })).latency).toBeDefined();
   await expect(openPage(attached.cluster.supervisor as Supervisor)).rejects.toThrow(
     "app.cluster.supervisor in the owner",

@@ -4,7 +4,7 @@ import type { Page } from "../../../src/tools/page/index.ts";
 import type { Project } from "../../package/project.ts";
 
 /** Connects to a page as a browser does. @returns a function that waits until the equivalent test contains a text. */
-export async function followTestFile(page: Page): Promise<(text: string) => Promise<string>> {
+export async function followTestFile(page: Pick<Page, "url">): Promise<(text: string) => Promise<string>> {
   const { body } = await fetch(`${page.url}live`);
   let file = "";
   const read = async () => {
@@ -24,7 +24,7 @@ export async function followTestFile(page: Page): Promise<(text: string) => Prom
   };
 }
 
-/** Saves and runs a test file as its first line says, and expects it to pass. @returns the runner's report. */
+/** Saves and runs a test file with plain `node`, and expects it to pass. @returns the runner's report. */
 export async function expectToPass(project: Project, file: string): Promise<string> {
   await project.write("page.test.mjs", file);
   const { error, report } = await new Promise<{ error: unknown; report: string }>((resolve) => {

@@ -157,6 +157,24 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect(tab.problems).toEqual([]);
   });
 
+  test("shows the outcome of each command beside its button, and the test from its first line", async () => {
+    const supervisor = await Supervisor.start({ peers: 1 });
+    onTestFinished(() => supervisor.stop());
+    let timeoutMs = 60_000;
+    const sendCommand = () => supervisor.propose({ op: "put", key: "k", value: "v ".repeat(500) }, { timeoutMs });
+    const tab = await browser.open((await openPage(supervisor, { sendCommand })).url);
+    await tab.until(`document.querySelector(".peer.leader")`);
+    await tab.click("#send");
+    await tab.until(`document.querySelector("#sent .done") && !document.querySelector("#code").hidden`);
+    const box = `document.querySelector("#lines")`;
+    expect(await tab.evaluate(`[${box}.scrollHeight > ${box}.clientHeight, ${box}.scrollTop]`)).toEqual([true, 0]);
+    await supervisor.peer("p1").stop();
+    timeoutMs = 1;
+    await tab.click("#send");
+    await tab.until(`document.querySelector("#sent .failed") && !document.querySelector("#sent .done")`);
+    expect(tab.problems).toEqual([]);
+  });
+
   test("never shows a rate with an exponent", async () => {
     const { supervisor, tab } = await look({ peers: 3 });
     const title = `document.querySelector('[data-from="p1"][data-to="p2"] title').textContent`;

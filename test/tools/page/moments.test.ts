@@ -5,7 +5,6 @@ import { isLeftOf, layoutOf, lineBetween } from "../../../src/tools/page/browser
 import { cellOf, lastIndexes } from "../../../src/tools/page/browser/log-cells.ts";
 import { Moments } from "../../../src/tools/page/browser/moments.ts";
 import type { Frame, Moment, PlainEvent } from "../../../src/tools/page/frame.ts";
-import { quantile } from "../../../src/tools/page/quantile.ts";
 
 const PEERS = ["p1", "p2", "p3"].map(blankPeer);
 
@@ -89,7 +88,9 @@ describe("the history of the page", () => {
     const [cut, healed] = [["p2"], ["p2", "p3"]].map((peers, at) => event(at, "p1", { type: "reach", peers }));
     if (cut === undefined || healed === undefined) throw new Error("there are two");
     history.addMoments([cut, healed]);
-    expect(history.viewAt(cut).links).toEqual([{ from: "p1", to: "p3", fault: "blocked", flows: {}, lost: 0 }]);
+    expect(history.viewAt(cut).links).toEqual([
+      { from: "p1", to: "p3", fault: "blocked", flows: {}, perSecond: 0, lostPerSecond: 0 },
+    ]);
     expect(history.viewAt(healed).links).toEqual([]);
   });
 });
@@ -164,17 +165,4 @@ describe("the grid of logs", () => {
     });
     expect(terms).toEqual([1, undefined, 3]);
   });
-});
-
-test("quantiles are within the bucket that has them, and count only what is new", () => {
-  const histogram = (counts: readonly number[]) => {
-    const buckets = [1, 2, 4, Number.POSITIVE_INFINITY].map((le, at) => ({ le, count: counts[at] ?? 0 }));
-    return { labels: {}, count: counts.at(-1) ?? 0, sum: 0, buckets };
-  };
-  expect(quantile(undefined, undefined, 0.5)).toBeUndefined();
-  expect(quantile(histogram([5, 5, 5, 5]), histogram([5, 5, 5, 5]), 0.5)).toBeUndefined();
-  const [before, now] = [histogram([100, 100, 100, 100]), histogram([100, 110, 110, 110])];
-  expect(quantile(now, before, 0.5)).toBeCloseTo(Math.SQRT2);
-  expect(quantile(now, before, 0.99)).toBeGreaterThan(1.9);
-  expect(quantile(histogram([0, 0, 0, 4]), undefined, 1)).toBe(8);
 });

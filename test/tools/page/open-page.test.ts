@@ -153,6 +153,15 @@ test("says in the equivalent test that a click has proposed no command", async (
   expect(await testFileWith("// Left out: sendCommand")).not.toContain("propose(");
 });
 
+test("reports a command that fails, also if sendCommand catches its error", async () => {
+  const supervisor = await startCluster({ peers: 1 });
+  await supervisor.peer("p1").stop();
+  const failed = Promise.withResolvers<Error>();
+  const sendCommand = () => supervisor.propose({ op: "get", key: "k" }, { timeoutMs: 1 }).catch(failed.resolve);
+  const { text } = await send(await openPage(supervisor, { sendCommand }), { kind: "command" });
+  expect(JSON.parse(text)).toEqual({ error: (await failed.promise).message });
+});
+
 function send(page: Page, fault: unknown): Promise<Answer> {
   return ask(`${page.url}faults`, {}, "POST", JSON.stringify(fault));
 }

@@ -52,7 +52,7 @@ test("the manual shows the test that its clicks give", async () => {
     ...marksOf({ kind: "pause", peer: "p3" }, seen("p3", 2), paused),
   ];
   const guide = await readFile(new URL("../../../docs/runtime/page.md", import.meta.url), "utf8");
-  expect(guide).toContain(testFileOf(marks, paused, parseOptions(), false));
+  expect(guide).toContain(testFileOf(marks, paused, parseOptions(), false, false));
 });
 
 test("starts a killed peer before a pause that has waited for its restart, and not if it stays down", () => {

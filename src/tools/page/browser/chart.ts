@@ -6,13 +6,6 @@ const WIDTH = 300;
 const HEIGHT = 90;
 const TOP = 6;
 
-/** A line of a chart. */
-export interface Series {
-  /** The label, and also the CSS class of the line and the label. */
-  readonly name: string;
-  readonly unit?: string;
-}
-
 /** A value of each series at one time. An undefined one leaves a gap. */
 export interface Sample {
   readonly at: number;
@@ -22,19 +15,22 @@ export interface Sample {
 /** A chart of the last minute, with the current values in its title. */
 export class Chart {
   readonly element: HTMLElement;
-  readonly #series: readonly Series[];
+  readonly #format: (value: number) => string;
   readonly #lines: readonly SVGPathElement[];
   readonly #values: readonly HTMLElement[];
   readonly #top = svg("text", { class: "tick", x: 2, y: TOP + 9 });
   readonly #cursor = svg("line", { class: "cursor", y1: TOP, y2: HEIGHT });
   readonly #marks = svg("path", { class: "marks" });
 
-  /** @param hint explains what is shown. */
-  constructor(title: string, hint: string, series: readonly Series[]) {
-    this.#series = series;
-    this.#lines = series.map(({ name }) => svg("path", { class: `line ${name}` }));
-    this.#values = series.map(({ name }) => html("b", { class: name }));
-    const names = this.#values.flatMap((value, at) => [series.length > 1 ? ` ${series[at]?.name ?? ""} ` : " ", value]);
+  /**
+   * @param hint explains what is shown.
+   * @param series the label of each line, which is also the CSS class of both.
+   */
+  constructor(title: string, hint: string, series: readonly string[], format = short) {
+    this.#format = format;
+    this.#lines = series.map((name) => svg("path", { class: `line ${name}` }));
+    this.#values = series.map((name) => html("b", { class: name }));
+    const names = this.#values.flatMap((value, at) => [series.length > 1 ? ` ${series[at]} ` : " ", value]);
     const drawing = svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img" });
     drawing.append(svg("title", {}, hint), this.#marks, ...this.#lines, this.#cursor);
     this.element = html("figure", { title: hint }, html("figcaption", {}, title, ...names));
@@ -65,7 +61,7 @@ export class Chart {
       const latest = shown.findLast((sample) => cursor === undefined || sample.at <= cursor)?.values[place];
       const element = this.#values[place];
       if (element !== undefined) {
-        write(element, latest === undefined ? "–" : `${short(latest)}${this.#series[place]?.unit ?? ""}`);
+        write(element, latest === undefined ? "–" : this.#format(latest));
       }
     }
     set(this.#marks, {
@@ -74,7 +70,7 @@ export class Chart {
         .map((at) => `M${x(at)} ${TOP}V${HEIGHT}`)
         .join(""),
     });
-    write(this.#top, high > 1e-6 ? short(high) : "");
+    write(this.#top, high > 1e-6 ? this.#format(high) : "");
     const at = cursor === undefined ? -10 : x(cursor);
     set(this.#cursor, { x1: at, x2: at });
   }

@@ -28,6 +28,7 @@ export class FaultPanel {
   #ready: Promise<unknown>;
   /** The timer of a slider's move. Undefined once the cluster has answered it. */
   #moving: number | undefined;
+  #commands = 0;
 
   constructor(stream: EventSource) {
     this.#stream = stream;
@@ -37,7 +38,7 @@ export class FaultPanel {
       showSliders();
       this.inject({ kind: "heal" });
     });
-    byId("send").addEventListener("click", () => this.inject({ kind: "command" }));
+    byId("send").addEventListener("click", () => this.#sendCommand());
     for (const input of sliders()) {
       input.addEventListener("input", () => {
         showSliders();
@@ -67,6 +68,17 @@ export class FaultPanel {
     write(byId("problem"), "");
     const { error } = await this.#send(fault);
     if (error !== undefined) write(byId("problem"), error);
+  }
+
+  /** Shows the outcome beside the button. Commands may overlap, so each has a line, until a click after its end. */
+  async #sendCommand(): Promise<void> {
+    for (const ended of byId("sent").querySelectorAll(".done, .failed")) ended.remove();
+    const name = `Command ${++this.#commands}`;
+    const line = html("p", {}, `${name} is waiting …`);
+    byId("sent").append(line);
+    const { error } = await this.#send({ kind: "command" });
+    line.className = error === undefined ? "done" : "failed";
+    write(line, error === undefined ? `${name} has succeeded.` : `${name} has failed: ${error}`);
   }
 
   /** An action that may wait gets its result on the stream, so that it does not delay the next. */

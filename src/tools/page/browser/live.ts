@@ -1,3 +1,4 @@
+import { formatLatency } from "../../../base/quantities.ts";
 import type { ActiveFaults, Frame, Moment, Setup } from "../frame.ts";
 import { Chart } from "./chart.ts";
 import { byId, write } from "./dom.ts";
@@ -14,23 +15,21 @@ import { Timeline } from "./timeline.ts";
 const CHARTS = [
   {
     title: "Commits per second",
-    hint: "Log entries that reached a majority's disks, per second.",
-    series: [{ name: "commits" }],
+    hint: "Log entries that reached a majority's disks in the last second.",
+    series: ["commits"],
     valuesOf: ({ commits }: Frame) => [commits],
   },
   {
     title: "Latency",
     hint: "Time from proposing a command to its acknowledgement: the median (p50) and the 99th percentile (p99).",
-    series: [
-      { name: "p50", unit: " ms" },
-      { name: "p99", unit: " ms" },
-    ],
+    series: ["p50", "p99"],
+    format: formatLatency,
     valuesOf: ({ latency }: Frame) => [latency?.p50, latency?.p99],
   },
   {
     title: "Elections",
     hint: "Leaders elected since the start. Each election is also marked by a thin line in the other charts.",
-    series: [{ name: "elections" }],
+    series: ["elections"],
     valuesOf: ({ elections }: Frame) => [elections],
   },
 ];
@@ -53,7 +52,10 @@ export function showLive(): void {
   const grid = new LogGrid(byId("grid"));
   let delayMs = 0;
   const timeline = new Timeline(history, timeOf, show);
-  const charts = CHARTS.map((one) => ({ chart: new Chart(one.title, one.hint, one.series), valuesOf: one.valuesOf }));
+  const charts = CHARTS.map((one) => ({
+    chart: new Chart(one.title, one.hint, one.series, one.format),
+    valuesOf: one.valuesOf,
+  }));
   byId("charts").append(...charts.map(({ chart }) => chart.element));
 
   function show(): void {

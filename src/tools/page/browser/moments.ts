@@ -117,7 +117,7 @@ export class Moments {
       if (last === undefined || !("event" in last)) return [];
       const reached = last.event["peers"] as readonly string[];
       const cut = ids.filter((to) => to !== from && !reached.includes(to));
-      return cut.map((to): LinkFrame => ({ from, to, fault: "blocked", flows: {}, lost: 0 }));
+      return cut.map((to): LinkFrame => ({ from, to, fault: "blocked", flows: {}, perSecond: 0, lostPerSecond: 0 }));
     });
   }
 

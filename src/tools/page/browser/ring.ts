@@ -16,10 +16,6 @@ const CLICK = 8;
 const SHOWN_MS = 900;
 /** The minimum time between updates of a number, in milliseconds, so that it can be read. */
 const LABEL_MS = 1_000;
-/** A link with fewer messages per second than this is idle. */
-const IDLE = 0.5;
-/** The weight of the newest frame in the moving average of a link's message rate. */
-const WEIGHT = 0.4;
 /**
  * The gap between dots, by order of magnitude of the message rate. Each divides the distance of one animation cycle.
  */
@@ -28,13 +24,14 @@ const GAPS = [120, 60, 40, 30, 24, 20];
 /** The rarest kinds first: they are shown when several kinds are on a link. */
 const FLOWS: readonly Flow[] = ["votes", "snapshots", "entries", "answers", "reads"];
 
+type Traffic = Omit<LinkFrame, "from" | "to">;
+const NO_TRAFFIC = { flows: {}, perSecond: 0, lostPerSecond: 0 };
+
 interface DrawnLink {
   readonly group: SVGGElement;
   readonly flow: SVGLineElement;
   readonly rate: SVGTextElement;
   readonly title: SVGTitleElement;
-  perSecond: number;
-  lostPerSecond: number;
   shown: { readonly flow: Flow; readonly until: number };
   isBlocked: boolean;
 }
@@ -62,7 +59,6 @@ export class Ring {
   readonly #step = svg("g", { class: "step" });
   readonly #flights = svg("g", { class: "flights" });
   readonly #knife = svg("line", { class: "knife" });
-  #shownAt = 0;
   #labelledAt = 0;
 
   /** @param inject receives the faults that the user draws. If undefined, the ring is read-only. */
@@ -89,17 +85,15 @@ export class Ring {
     }
     if (moment !== undefined) this.#flights.replaceChildren();
     const now = performance.now();
-    const seconds = Math.max(0.05, (now - this.#shownAt) / 1_000);
-    this.#shownAt = now;
     const byName = new Map(links.map((link) => [nameOf(link.from, link.to), link]));
     const isLabelling = moment !== undefined || now - this.#labelledAt >= LABEL_MS;
     if (isLabelling) this.#labelledAt = now;
     for (const [name, drawn] of this.#links) {
       const link = byName.get(name);
       // While the timeline is paused, only the current step's message is shown.
-      if (moment !== undefined) drawn.perSecond = drawn.lostPerSecond = 0;
-      this.#showLink(drawn, link, seconds, now);
-      if (isLabelling) this.#labelLink(drawn, link?.fault ?? "none");
+      const traffic = (moment === undefined ? link : undefined) ?? { ...NO_TRAFFIC, fault: link?.fault ?? "none" };
+      this.#showLink(drawn, traffic, now);
+      if (isLabelling) this.#labelLink(drawn, traffic);
     }
     this.#showStep(moment);
   }
@@ -175,8 +169,6 @@ export class Ring {
       flow,
       rate,
       title,
-      perSecond: 0,
-      lostPerSecond: 0,
       shown: { flow: "entries", until: 0 },
       isBlocked: false,
     };
@@ -208,27 +200,22 @@ export class Ring {
     );
   }
 
-  #showLink(drawn: DrawnLink, link: LinkFrame | undefined, seconds: number, now: number): void {
-    const flows = link?.flows ?? {};
-    const count = Object.values(flows).reduce((sum, messages) => sum + messages, 0);
-    drawn.perSecond += (count / seconds - drawn.perSecond) * WEIGHT;
+  #showLink(drawn: DrawnLink, { flows, perSecond, fault }: Traffic, now: number): void {
     const rarest = FLOWS.find((flow) => flows[flow] !== undefined);
     const isRarer = rarest !== undefined && FLOWS.indexOf(rarest) < FLOWS.indexOf(drawn.shown.flow);
     if (rarest !== undefined && (isRarer || now > drawn.shown.until)) {
       drawn.shown = { flow: rarest, until: now + SHOWN_MS };
     }
-    drawn.lostPerSecond += ((link?.lost ?? 0) / seconds - drawn.lostPerSecond) * WEIGHT;
-    const tenfold = Math.min(GAPS.length - 1, Math.max(0, Math.floor(Math.log10(drawn.perSecond))));
-    const fault = link?.fault ?? "none";
+    const tenfold = Math.min(GAPS.length - 1, Math.max(0, Math.floor(Math.log10(perSecond))));
     drawn.isBlocked = fault === "blocked";
-    set(drawn.group, { class: `link ${fault} ${drawn.perSecond < IDLE ? "idle" : drawn.shown.flow}` });
+    set(drawn.group, { class: `link ${fault} ${perSecond === 0 ? "idle" : drawn.shown.flow}` });
     set(drawn.flow, { "stroke-dasharray": `0.01 ${(GAPS[tenfold] ?? 20) - 0.01}`, "stroke-width": 4 + tenfold });
   }
 
-  #labelLink({ group, rate, title, perSecond, lostPerSecond, isBlocked }: DrawnLink, fault: LinkFrame["fault"]): void {
+  #labelLink({ group, rate, title, isBlocked }: DrawnLink, { perSecond, lostPerSecond, fault }: Traffic): void {
     // A cut link loses everything, so its loss rate is not worth showing.
-    const isLossy = lostPerSecond >= IDLE && !isBlocked;
-    const rates = [perSecond < IDLE ? "" : `${short(perSecond)}/s`, isLossy ? `${short(lostPerSecond)}/s lost` : ""];
+    const isLossy = lostPerSecond > 0 && !isBlocked;
+    const rates = [perSecond === 0 ? "" : `${short(perSecond)}/s`, isLossy ? `${short(lostPerSecond)}/s lost` : ""];
     write(rate, rates.filter((text) => text !== "").join(", "));
     const { from, to } = group.dataset;
     const state = {

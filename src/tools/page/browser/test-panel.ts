@@ -12,7 +12,6 @@ export class TestPanel {
   show(file: string): void {
     write(this.#box, file);
     byId("code").hidden = file === "";
-    this.#box.scrollTop = this.#box.scrollHeight;
   }
 
   async #copy(): Promise<void> {

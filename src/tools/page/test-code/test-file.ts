@@ -1,4 +1,5 @@
 import { type ParsedOptions, parseOptions } from "../../../cluster/options/supervisor-options.ts";
+import { isSource } from "../../../home.ts";
 import { kindOfModule } from "../../../machine/kinds.ts";
 import { literalOf } from "./literal.ts";
 import type { Mark, Observation } from "./steps.ts";
@@ -11,6 +12,8 @@ const MIN_MESSAGE_MS = 2_000;
  * A file for `node:test` that repeats the recorded steps on a new cluster. It is both JavaScript and TypeScript.
  * @param now the page's cluster at present.
  * @param isSlowMotion if true, the test has the default timing instead of the cluster's.
+ * @param isClone whether flotilla runs from its source. A clone may have no `dist`, so tsx resolves the imports by the
+ * `paths` of its tsconfig.json.
  * @returns the empty string if there are no steps.
  */
 export function testFileOf(
@@ -18,6 +21,7 @@ export function testFileOf(
   now: Observation,
   options: ParsedOptions,
   isSlowMotion: boolean,
+  isClone = isSource,
 ): string {
   const [first] = marks;
   if (first === undefined) return "";
@@ -33,7 +37,9 @@ export function testFileOf(
     ...(body.destroysDisks ? ["restart: { intensity: 0 }"] : []),
   ];
   return [
-    "// Save this as page.test.mjs in your project, and run: node --test page.test.mjs",
+    isClone
+      ? "// Save this as page.test.mjs in your clone, and run: node --import tsx --test page.test.mjs"
+      : "// Save this as page.test.mjs in your project, and run: node --test page.test.mjs",
     'import assert from "node:assert/strict";',
     ...(body.destroysDisks ? ['import { rm } from "node:fs/promises";', 'import { join } from "node:path";'] : []),
     'import { test } from "node:test";',
