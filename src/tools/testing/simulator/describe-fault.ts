@@ -2,6 +2,7 @@ import { counted, formatBytes, formatDuration, formatSeconds, ordinal } from "..
 import type { CrashPoint, SaveKind } from "./crash-points.ts";
 import type { ChangeStep, Fault, FaultAction, Mishap, PlannedFault, Victim } from "./faults.ts";
 import { MAX_WAIT_MS } from "./inflict.ts";
+import type { LinkNoise } from "./plan.ts";
 import { isCut } from "./shapes.ts";
 import type { Taken } from "./stall.ts";
 
@@ -17,6 +18,17 @@ export function describeFault(fault: PlannedFault, leader = "the leader"): strin
   return `at ${formatSeconds(fault.atMs, 3)}: ${whatHappens(fault, new Set(victims).size > 1 ? `each of ${names}` : names)}`;
 }
 
+/** Describes the noise on all links in one line, or in none if there is no noise. */
+export function describeNoise({ loss, duplicate, hold, heldMs, ghost }: LinkNoise): string[] {
+  const effects = clauses(
+    loss > 0 && `${percent(loss)} are lost`,
+    duplicate > 0 && `${percent(duplicate)} arrive twice`,
+    hold > 0 && `${percent(hold)} are delayed by up to ${time(heldMs[1])}`,
+    ghost > 0 && "some arrive again many seconds later",
+  );
+  return effects === "" ? [] : [`from the start: of the packets between peers, ${effects}`];
+}
+
 /** @param who the victims, as a singular subject. */
 function whatHappens(fault: PlannedFault, who: string): string {
   const lasting = "forMs" in fault ? `for ${time(fault.forMs)}` : "";
@@ -29,7 +41,7 @@ function whatHappens(fault: PlannedFault, who: string): string {
       return `${lasting}, ${describeCut(fault)}`;
     case "storm": {
       const packets = fault.of === undefined ? "all packets" : `packets with ${fault.of}`;
-      const lost = fault.loss > 0 ? `, and ${Number((fault.loss * 100).toPrecision(2))} % of them are lost` : "";
+      const lost = fault.loss > 0 ? `, and ${percent(fault.loss)} of them are lost` : "";
       return `${lasting}, ${packets} between peers are delayed by up to ${time(fault.delayMs)}${lost}`;
     }
     case "strand":
@@ -201,6 +213,10 @@ function namesOf(victims: readonly Victim[], leader = "the leader"): string {
 
 function clauses(...parts: readonly (string | false)[]): string {
   return parts.filter((part) => part !== false).join("; ");
+}
+
+function percent(share: number): string {
+  return share < 0.001 ? "less than 0.1 %" : `${Number((share * 100).toPrecision(2))} %`;
 }
 
 function time(ms: number): string {

@@ -1,7 +1,7 @@
 import { formatSeconds } from "../../../base/quantities.ts";
 import type { CheckName } from "./checks/violation.ts";
 import { lastSteps } from "./deploy/steps.ts";
-import { describeFault } from "./describe-fault.ts";
+import { describeFault, describeNoise } from "./describe-fault.ts";
 import { drawPlan, type Plan } from "./plan.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
@@ -93,9 +93,9 @@ export async function investigate(
 }
 
 /** The lines of `SimulationFailure.faults`. The recovery overrides the durations of the faults, so it has a line too. */
-function faultsUpTo(failedAtMs: number, { faults, forMs }: Plan): string[] {
+function faultsUpTo(failedAtMs: number, { faults, noise, forMs }: Plan): string[] {
   const begun = faults.filter(({ atMs }) => atMs <= failedAtMs).sort((one, other) => one.atMs - other.atMs);
-  const lines = begun.map((fault) => describeFault(fault));
+  const lines = [...describeNoise(noise), ...begun.map((fault) => describeFault(fault))];
   if (lines.length === 0 || failedAtMs <= forMs) return lines;
   return [
     ...lines,

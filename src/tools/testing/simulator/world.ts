@@ -460,7 +460,7 @@ export class World {
     if (this.peers.every((each) => each.process === undefined && each.lingering === undefined)) {
       for (const each of this.peers) each.isCold = true;
     }
-    const cause = point === "disk" ? "of an error, such as a failed write" : describePoint(point);
+    const cause = point === "disk" ? "on an error, such as a failed write" : describePoint(point);
     this.#note(peer, `** dies: ${cause}${peer.isGivenUp ? ", and is marked as failed" : ""}`);
     if (process !== undefined && this.plan.news) {
       const down = { kind: "down", peer: peer.id, incarnation: process.incarnation } as const;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { CRASH_POINTS } from "../../../../src/tools/testing/simulator/crash-points.ts";
-import { describeFault, describePoint } from "../../../../src/tools/testing/simulator/describe-fault.ts";
+import { describeFault, describeNoise, describePoint } from "../../../../src/tools/testing/simulator/describe-fault.ts";
 import { drawPlan } from "../../../../src/tools/testing/simulator/plan.ts";
 import type { CutShape } from "../../../../src/tools/testing/simulator/shapes.ts";
 
@@ -32,4 +32,12 @@ it.each<[CutShape, RegExp]>([
   const text = describeFault({ atMs: 1_500, kind: "cut", shape, order: [1, 3, 0, 4, 2], forMs: 250 });
   expect(text).toMatch(/^at 1\.500 s: for 250 ms, /);
   expect(text).toMatch(expected);
+});
+
+it("the noise on the links is a fault too, if there is any", () => {
+  const quiet = { delayMs: [1, 2], heldMs: [5, 80], loss: 0, duplicate: 0, hold: 0, ghost: 0 } as const;
+  expect(describeNoise(quiet)).toEqual([]);
+  expect(describeNoise({ ...quiet, loss: 0.123, hold: 0.05 })).toEqual([
+    expect.stringMatching(/12 % .* 5 % .* 80 ms$/),
+  ]);
 });
