@@ -190,6 +190,11 @@ export class Supervisor extends BaseEngine implements Engine {
     return supervisor.#options;
   }
 
+  /** @internal What counts and times the calls of this process. */
+  static callMeter(supervisor: Supervisor) {
+    return supervisor.metricSources().calls;
+  }
+
   /** @internal For each peer that is being replaced or was replaced: the member that succeeds it. */
   static successors(supervisor: Supervisor): ReadonlyMap<PeerId, PeerId> {
     return supervisor.#backend.successors;

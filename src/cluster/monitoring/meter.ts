@@ -25,6 +25,7 @@ export class CallMeter {
     query: { ok: 0, threw: 0, "not-applied": 0, unknown: 0 },
   };
   #durations: { counts: number[]; sum: number } | undefined;
+  readonly #watchers = new Set<(ms: number) => void>();
   /** The time at which the current message of replies arrived, read once for all of them. */
   #now: number | undefined;
 
@@ -42,6 +43,14 @@ export class CallMeter {
     const bucket = found === -1 ? DURATION_BOUNDS.length : found;
     durations.counts[bucket] = (durations.counts[bucket] ?? 0) + 1;
     durations.sum += seconds;
+    for (const watcher of this.#watchers) watcher(seconds * 1_000);
+  }
+
+  /** Reports the exact duration of each acknowledged command, in milliseconds. @returns a function that ends this. */
+  watch(watcher: (ms: number) => void): () => void {
+    this.durations();
+    this.#watchers.add(watcher);
+    return () => this.#watchers.delete(watcher);
   }
 
   counts(kind: "propose" | "query"): CallCounts {
