@@ -11,7 +11,7 @@ const DESCRIPTION = `Measures flotilla and the limits of this machine.
 Without a name all benchmarks run, which takes hours, or minutes with --quick.
 With a module it measures your own state machine instead:
   flotilla bench --machine ./machine.ts --commands ./commands.ts
-  flotilla bench latency failover --machine ./machine.ts --commands ./commands.ts`;
+  flotilla bench latency reads failover --machine ./machine.ts --commands ./commands.ts`;
 
 const OWN_MACHINE = withRouting(ownMachine);
 const ALL = [...BENCHES, OWN_MACHINE];
@@ -38,7 +38,7 @@ function select(names: readonly string[], flags: Readonly<Record<string, string>
   if (isVirtual) checkVirtual(chosen);
   const stray = ["commands", "machine-options", "fill"].find((flag) => flag in flags);
   if (stray === undefined || hasModule || chosen.includes(OWN_MACHINE)) return { benches: chosen };
-  const advice = "it needs a module in --machine, and the benchmark machine, latency or failover";
+  const advice = "it needs a module in --machine, and the benchmark machine, latency, reads or failover";
   throw new UsageError(`--${stray} is not an option of ${chosen.map(({ name }) => name).join(", ")} here: ${advice}`);
 }
 

@@ -1,6 +1,6 @@
 import { isObject } from "../../base/is-object.ts";
 import { invalidOption } from "../../base/options/invalid-option.ts";
-import type { Sample } from "./harness/figures.ts";
+import { type Sample, withOutcomes } from "./harness/figures.ts";
 import { Latencies } from "./harness/latencies.ts";
 import type { OpenLoopRun } from "./harness/loops.ts";
 
@@ -10,6 +10,8 @@ const OF_LOOPS: Readonly<Record<keyof OpenLoopRun, true>> = {
   latencies: true,
   failures: true,
   failure: true,
+  threw: true,
+  firstThrown: true,
   isVirtual: true,
   span: true,
   done: true,
@@ -28,9 +30,9 @@ export function sampleFrom(returned: unknown): Sample & { readonly isVirtual: bo
     throw invalidOption("benchmark: the result of run", expected, returned, 0);
   }
   if (!isLoopRun(returned)) return { figures: checked(returned), isVirtual: false };
-  const { figures, latencies, failure, incidents, isVirtual } = returned;
+  const { figures, isVirtual } = returned;
   const own = Object.fromEntries(Object.entries(returned).filter(([name]) => !Object.hasOwn(OF_LOOPS, name)));
-  return { figures: checked({ ...figures, ...own }), latencies, failure, incidents, isVirtual };
+  return { ...withOutcomes(returned, checked({ ...figures, ...own })), isVirtual };
 }
 
 function isLoopRun(value: object): value is OpenLoopRun {

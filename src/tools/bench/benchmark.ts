@@ -12,10 +12,8 @@ import { describeMachine, machineLine } from "./harness/machine.ts";
 import { combinations } from "./harness/options.ts";
 import { type RowContext, sweep } from "./harness/rounds.ts";
 import { ENDED, resultOf, section, warningLines, withBusy } from "./harness/run.ts";
+import { isVirtualResult, VIRTUAL_LOOP_NOTE } from "./harness/virtual.ts";
 import { prepareFile, prepareReport, writeDocument, writeReport } from "./report/files.ts";
-
-const VIRTUAL_NOTE =
-  "These times are virtual: they consist of simulated delays and timeouts, and steps cost no time. So there are no rates and no CPU figures.";
 
 /**
  * Runs each combination of the parameters in interleaved rounds, so that all meet the same disturbances of the machine.
@@ -41,7 +39,7 @@ export async function benchmark<const Lists extends ParameterLists = Record<neve
     isComplete = true;
     return results;
   } finally {
-    const isRealTime = results.some(({ notes }) => !notes?.includes(VIRTUAL_NOTE));
+    const isRealTime = !results.every(isVirtualResult);
     const machine = isRealTime ? await withBusy(described) : described;
     const skipped = isComplete ? [] : [{ bench: name, reason: ENDED }];
     const table = section(name, results, skipped, (process.stdout.isTTY && process.stdout.columns) || undefined);
@@ -75,7 +73,7 @@ function measureAll<Lists extends ParameterLists>(options: BenchmarkOptions<List
   return sweep(context, rows, runs, async (row, round) => {
     const combination = { ...row.values, seed: (seed + round - 1) >>> 0 } as Combination<Lists>;
     const sample = sampleFrom(await options.run(combination));
-    if (sample.isVirtual) row.notes = [VIRTUAL_NOTE];
+    if (sample.isVirtual) row.notes = [VIRTUAL_LOOP_NOTE];
     return sample;
   });
 }

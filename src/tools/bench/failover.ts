@@ -8,10 +8,18 @@ import { type AnyCluster, type AnySupervisor, startAnyCluster } from "./harness/
 import { defineBench, type ProgressContext, type RunContext, Unmeasurable } from "./harness/bench.ts";
 import { clockOf, wait } from "./harness/clock.ts";
 import { until } from "./harness/cluster.ts";
-import { applyConditions, CONDITION_OPTIONS, type Conditions, conditionsOf, rowUnder } from "./harness/conditions.ts";
+import {
+  applyConditions,
+  CONDITION_OPTIONS,
+  type Conditions,
+  conditionsOf,
+  hasFaults,
+  rowUnder,
+} from "./harness/conditions.ts";
 import { percentilesOf } from "./harness/figures.ts";
 import { type MapKind, mapOptions } from "./harness/key-value.ts";
 import { Latencies, together } from "./harness/latencies.ts";
+import { requireLeader } from "./harness/leader.ts";
 import { timed } from "./harness/meter.ts";
 import { combinations, listOf, option, PEER_COUNTS, someOf } from "./harness/options.ts";
 import { PEER_FAULTS, type PeerFault } from "./harness/peer-faults.ts";
@@ -31,7 +39,7 @@ const MIN_GROUP_SIZE = 10;
 /** A majority must be left without the leader. */
 const CLUSTER_SIZES = listOf(integer(3, 64));
 const NOTE =
-  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond; with your own state machine, one command as soon as there is a new leader. With 20 trials or more, each p50 is that of up to five groups of them; all other figures are of all trials.';
+  'Times are measured from the call that injects the fault until a client receives the result of a command that a new leader committed. "strike" is the part of that until the fault has taken effect: the thread has exited, its loop is paused, its links are cut, or the transfer is complete. From then on the client sends a command every millisecond; with your own state machine, one command as soon as there is a new leader. With 20 trials or more, "p50 of groups" is the median of up to five groups of them, which shows the spread. All other figures pool all trials.';
 
 export const failover = defineBench({
   name: "failover",
@@ -103,28 +111,41 @@ async function runTrials(context: ProgressContext, setting: Setting) {
   // Otherwise each restart would apply those commands again. A failure is reported as an incident.
   if (own) await Promise.allSettled(cluster.supervisor.peers.map((peer) => peer.snapshot()));
   await applyConditions(cluster.supervisor, setting.conditions);
+  if (hasFaults(setting.conditions)) {
+    // A leader that these faults cut off steps down within two of the longest election timeouts.
+    await wait(clockOf(cluster.supervisor), 4 * electionMs, context.signal);
+    await requireLeader(cluster.supervisor, context.signal);
+  }
   const random = seededRandom(setting.seed);
+  const [elections, strikes] = [new Latencies(), new Latencies()];
+  const thrown: string[] = [];
   let splits = 0;
   const groups = await repeat(context, setting, async (group) => {
-    const [latencies, elections, strikes] = [new Latencies(), new Latencies(), new Latencies()];
+    const latencies = new Latencies();
     for (let trial = group; trial <= trials; trial += runs) {
-      const { commitMs, electedMs, strikeMs, terms } = await runTrial(context, cluster, setting, random);
+      const { commitMs, electedMs, strikeMs, terms, error } = await runTrial(context, cluster, setting, random);
       latencies.record(commitMs);
       elections.record(electedMs);
       strikes.record(strikeMs);
       if (terms > 1) splits++;
+      if (error !== undefined) thrown.push(error);
     }
-    const parts = { "elected p50 ms": elections.quantile(0.5), "strike p50 ms": strikes.quantile(0.5) };
-    return { latencies, figures: { ...latencies.percentiles(50), ...parts } };
+    return latencies;
   }).catch((error: unknown) => {
     context.signal.throwIfAborted();
     throw new Unmeasurable(messageOf(error), cluster.incidents.take());
   });
-  // Computed over all trials: a single group has too few for these percentiles.
-  const all = together(groups.map(({ latencies }) => latencies));
-  const { figures, counts } = percentilesOf({ "p90 ms": all, "p99 ms": all });
-  const tail = { ...figures, ...all.percentiles(100), "took more than one term": splits };
-  return [...groups, { figures: tail, counts, incidents: cluster.incidents.take() }];
+  // A single group has too few trials for the higher percentiles.
+  const latencies = together(groups);
+  const figures = {
+    ...latencies.percentiles(50, 90, 99, 100),
+    "elected p50 ms": elections.quantile(0.5),
+    "strike p50 ms": strikes.quantile(0.5),
+    "took more than one term": splits,
+  };
+  const spread = runs > 1 ? groups.map((group) => percentilesOf({ "p50 of groups ms": group })) : [];
+  const incidents = cluster.incidents.take();
+  return [...spread, { figures, latencies, threw: thrown.length, firstThrown: thrown[0], incidents }];
 }
 
 /** One fault of the leader. Times are measured from the call that injects it. */
@@ -137,6 +158,8 @@ interface Trial {
   readonly commitMs: number;
   /** How many terms it took to elect that leader. */
   readonly terms: number;
+  /** What the state machine threw for that command, as text. */
+  readonly error: string | undefined;
 }
 
 async function runTrial(context: RunContext, cluster: AnyCluster, setting: Setting, random: Random): Promise<Trial> {
@@ -148,7 +171,7 @@ async function runTrial(context: RunContext, cluster: AnyCluster, setting: Setti
   // A restarted peer grants no vote for the minimum election timeout. The jitter spreads the faults evenly over the
   // heartbeat interval.
   await wait(clock, electionMs + random() * 100, signal);
-  const { id } = await supervisor.leader();
+  const { id } = await supervisor.leader({ signal, timeoutMs: MAX_FAILOVER_MS });
   const { currentTerm } = await supervisor.peer(id).status();
   incidents.isElectionPlanned = true;
   const events = supervisor.events();
@@ -177,7 +200,7 @@ type Loss = Readonly<{ term: number; from: number; events: AsyncIterable<Cluster
 
 /** Proposes commands until one is committed in a later term. */
 function nextCommit({ signal }: RunContext, cluster: AnyCluster, { term, from, events }: Loss, own?: OwnCalls) {
-  const { supervisor, incidents } = cluster;
+  const { supervisor } = cluster;
   const clock = clockOf(supervisor);
   const { promise, resolve, reject } = Promise.withResolvers<Omit<Trial, "strikeMs">>();
   const probing = new AbortController();
@@ -185,19 +208,18 @@ function nextCommit({ signal }: RunContext, cluster: AnyCluster, { term, from, e
   setMaxListeners(0, probing.signal);
   let electedMs: number | undefined;
   const options = { timeoutMs: MAX_FAILOVER_MS, signal: probing.signal };
-  const onCommit = (newTerm: number) => {
+  const onCommit = (newTerm: number, error?: string) => {
     const commitMs = clock.now() - from;
-    resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: newTerm - term });
-  };
-  /** A command for which the state machine throws was committed too. */
-  const wasApplied = (error: unknown) => {
-    if (isMachineError(error)) incidents.add({ kind: "failed command", count: 1, detail: messageOf(error) });
-    return isMachineError(error);
+    resolve({ electedMs: electedMs ?? commitMs, commitMs, terms: newTerm - term, error });
   };
   // The user's commands may be slow, and a queue of them would delay the first result. Each new leader gets one.
   const onLeader = async (id: string, newTerm: number) => {
     electedMs ??= clock.now() - from;
-    if (await own?.propose(supervisor.peer(id), options).then(() => true, wasApplied)) onCommit(newTerm);
+    await own?.propose(supervisor.peer(id), options).then(
+      () => onCommit(newTerm),
+      // A command for which the state machine throws was committed too.
+      (error: unknown) => isMachineError(error) && onCommit(newTerm, String(error)),
+    );
   };
   const followLeaders = async () => {
     for await (const event of events) {
@@ -208,7 +230,8 @@ function nextCommit({ signal }: RunContext, cluster: AnyCluster, { term, from, e
   const probe = async () => {
     cancelProbe = clock.after(PROBE_MS, probe);
     if (signal.aborted) reject(signal.reason);
-    if (clock.now() - from > MAX_FAILOVER_MS) reject(new Error(`nothing was committed for ${MAX_FAILOVER_MS} ms`));
+    if (clock.now() - from > MAX_FAILOVER_MS)
+      reject(new Error(`no leader committed a command for ${MAX_FAILOVER_MS} ms`));
     if (own) return;
     const done = await supervisor.propose({ op: "put", key: "failover", value: 1 }, options).catch(() => undefined);
     // Results of commands that the old leader committed may arrive late.

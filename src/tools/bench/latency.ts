@@ -8,9 +8,10 @@ import { type AnyCluster, startAnyCluster } from "./harness/any-cluster.ts";
 import { defineBench, type ProgressContext, type Row, Unmeasurable } from "./harness/bench.ts";
 import { clockOf, wait } from "./harness/clock.ts";
 import { applyConditions, CONDITION_OPTIONS, type Conditions, conditionsOf, rowUnder } from "./harness/conditions.ts";
-import { percentilesOf, type Sample } from "./harness/figures.ts";
+import { percentilesOf, type Sample, withOutcomes } from "./harness/figures.ts";
 import { isolated } from "./harness/isolated.ts";
-import { fill, KEYS, keysIn, LONG_TIMEOUT, type MapKind, mapOptions, puts } from "./harness/key-value.ts";
+import { fill, KEYS, keyOf, keysIn, LONG_TIMEOUT, type MapKind, mapOptions } from "./harness/key-value.ts";
+import { whileLed } from "./harness/leader.ts";
 import { checkSuccess, sampleOf } from "./harness/load.ts";
 import { type LoopTimes, type OpenLoopRun, openLoop, openLoopMicros } from "./harness/loops.ts";
 import { BYTES, combinations, DURABILITIES, listOf, option, PEER_COUNTS, TIMES } from "./harness/options.ts";
@@ -94,8 +95,8 @@ interface Setting extends LoopTimes, VirtualValues, Readonly<Record<"rate" | "pe
 /** The options of a cluster, and the commands for it. */
 interface Commands {
   readonly cluster: SupervisorOptions;
-  /** Writes the initial state. @returns the call that the loop repeats. */
-  prepare(cluster: AnyCluster): Promise<() => Promise<unknown>>;
+  /** Writes the initial state. @returns the call that the loop repeats, which the signal ends. */
+  prepare(cluster: AnyCluster): Promise<(signal: AbortSignal) => Promise<unknown>>;
 }
 
 /** @public Imported by name in the process that `isolated` starts. */
@@ -105,7 +106,7 @@ export function runLatency(context: ProgressContext, setting: Setting): Promise<
     return withOwnCalls(context, machine, (context, calls) =>
       runAtRate(context, setting, {
         cluster: { machine: calls.machine },
-        prepare: (cluster) => calls.fill(cluster).then(() => () => calls.propose(cluster.supervisor)),
+        prepare: (cluster) => calls.fill(cluster).then(() => (signal) => calls.propose(cluster.supervisor, { signal })),
       }),
     );
   }
@@ -116,8 +117,9 @@ export function runLatency(context: ProgressContext, setting: Setting): Promise<
     async prepare({ supervisor }) {
       // The size of the state has no effect on virtual time.
       if (!virtual) await fill(context, supervisor, { keys, bytes });
-      const put = puts(supervisor, bytes, { keys, options: LONG_TIMEOUT });
-      return () => put(Math.floor(random() * keys));
+      const value = "x".repeat(bytes);
+      const nextPut = () => ({ op: "put", key: keyOf(Math.floor(random() * keys), keys), value });
+      return (signal) => supervisor.propose(nextPut(), { ...LONG_TIMEOUT, signal });
     },
   });
 }
@@ -132,10 +134,13 @@ async function runAtRate(context: ProgressContext, setting: Setting, load: Comma
     setting,
   );
   const call = await load.prepare(cluster);
-  await applyConditions(cluster.supervisor, setting.conditions);
-  await wait(clockOf(cluster.supervisor), REST_MS, signal);
+  const { supervisor } = cluster;
+  await applyConditions(supervisor, setting.conditions);
+  await wait(clockOf(supervisor), REST_MS, signal);
   const phase = async () => {
-    const measured = await openLoop(cluster.supervisor, call, { rate, seconds, warmUp, signal });
+    const measured = await whileLed(signal, supervisor, setting.conditions, (signal) =>
+      openLoop(supervisor, () => call(signal), { rate, seconds, warmUp, signal }),
+    );
     const run = { ...measured, incidents: cluster.incidents.take(measured.incidents) };
     if (typeof setting.machine !== "string") checkSuccess(run, "commands");
     return openLoopSample(run, generatorMicros);
@@ -144,9 +149,9 @@ async function runAtRate(context: ProgressContext, setting: Setting, load: Comma
 }
 
 function openLoopSample(run: OpenLoopRun, generatorMicros: number): Sample {
-  const { latencies, failures, failure, incidents } = run;
+  const { latencies, failures } = run;
   const percentiles = latencies.percentiles(50, 90, 99, 99.9, 99.99, 100);
-  if (run.isVirtual) return { figures: { ...percentiles, failed: failures }, latencies, failure, incidents };
+  if (run.isVirtual) return withOutcomes(run, { ...percentiles, failed: failures });
   const { figures, counts } = percentilesOf({ "loop late p50 ms": run.lateness, "loop late p99 ms": run.lateness });
   const lag = { ...figures, "unanswered at the end": run.unanswered };
   const sample = sampleOf({ ...run, generatorMicros }, lag, { rate: "done/s", call: "a command" });

@@ -17,7 +17,7 @@ const WARM_UP_SECONDS = 1;
 const NOTE =
   'Each run injects every fault once, for a second, in an order that its seed decides. A transfer takes as long as it needs. Half of the calls are linearizable queries, and half are commands without a session, which may fail when their leader is lost. "without service" is the longest time in which no call succeeded, so it is at least the interval between two calls. "max" is the slowest call that succeeded. A call counts towards the latest fault before its end.';
 const WHOLE_NOTE =
-  "The rows without a fault are of whole runs. No history violates linearizability: the benchmark would have failed.";
+  'The rows without a fault are of whole runs. Only "calls checked" includes the warm-up. No history violates linearizability: the benchmark would have failed.';
 
 export const nemesis = defineBench({
   name: "nemesis",

@@ -4,7 +4,7 @@ import { fill, KEYS, puts, roomFor } from "./harness/key-value.ts";
 import { type Load, runLoad } from "./harness/load.ts";
 import { BYTES, CLIENT_COUNT, listOf, option, someOf, TIMES } from "./harness/options.ts";
 import { compare } from "./harness/rounds.ts";
-import { readCalls } from "./reads.ts";
+import { mapCalls, readCalls } from "./reads.ts";
 import { findCRaft } from "./versus/c-raft.ts";
 import { findEtcd, findFlotillaEtcd } from "./versus/etcd.ts";
 import { findEtcdRaft } from "./versus/etcd-raft.ts";
@@ -32,7 +32,7 @@ const FLOTILLA: Rival = {
       async prepare({ supervisor }) {
         if (operation === "put") return puts(supervisor, bytes);
         await fill(context, supervisor, { keys: KEYS, bytes });
-        return (await readCalls(supervisor, bytes)).leader;
+        return (await readCalls(supervisor, mapCalls(supervisor, bytes))).leader;
       },
     };
     const run = await runLoad(context, load, contest);

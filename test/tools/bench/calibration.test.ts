@@ -57,7 +57,7 @@ const open = (call: Call, rate: number, seconds = 1) =>
   resultOf(openLoop(undefined, call, { ...TIMES, rate, seconds }));
 /** Matches within 2 %. */
 const near = (value: number) => expect.closeTo(value, -Math.log10(0.04 * value));
-const LEFT_OUT = { rate: undefined, p50: undefined, p99: undefined, cpu: undefined, kinds: ["overloaded"] };
+const LEFT_OUT = { rate: undefined, p50: undefined, p99: undefined, cpu: undefined, kinds: ["timeouts"] };
 
 describe("a closed loop", () => {
   test.each([
@@ -83,10 +83,12 @@ describe("a closed loop", () => {
 
   test("with a machine that throws for half of the commands", async () => {
     const call = failingEveryOther(queue(5), new RaftError("ERR_MACHINE_THREW", "no"));
-    expect(await closed(call, 4)).toMatchObject({ rate: near(100), p50: near(20), cpu: near(5_000), kinds: [] });
+    const result = await closed(call, 4);
+    expect(result).toMatchObject({ rate: near(200), p50: near(20), cpu: near(5_000), kinds: [] });
+    expect(result.run).toMatchObject({ failures: 0, threw: near(100), done: near(100), applied: near(200) });
   });
 
-  test.each([60, 200])("at %i ms a command is overloaded by 100 clients", async (ms) => {
+  test.each([60, 200])("at %i ms a command times out with 100 clients", async (ms) => {
     const result = await closed(queue(ms), 100);
     expect(result).toMatchObject(LEFT_OUT);
     expect(result.notes[0]).toMatch(/timed out.*left out/);
@@ -112,6 +114,36 @@ describe("an open loop", () => {
   test("with backpressure", async () => {
     const call = failingEveryOther(queue(2), new RaftError("ERR_OVERLOADED", "full"));
     expect(await open(call, 200)).toMatchObject({ rate: near(100), p50: near(2), kinds: ["overloaded"] });
+  });
+
+  test("with backpressure during an outage", async () => {
+    const from = performance.now();
+    const full = new RaftError("ERR_OVERLOADED", "full");
+    const call = () => (Math.abs(performance.now() - from - 1_500) < 200 ? Promise.reject(full) : delay(1));
+    expect(await open(call, 200)).toMatchObject({ kinds: ["outage"] });
+  });
+
+  test.each([
+    new DOMException("late", "TimeoutError"),
+    new DOMException("enough", "AbortError"),
+    new RaftError("ERR_ABORTED", "enough"),
+  ])("with calls that end with $name: $message", async (error) => {
+    expect(await open(failingEveryOther(queue(2), error), 200)).toMatchObject(LEFT_OUT);
+  });
+
+  test("with calls that a follower refuses at once", async () => {
+    const call = failingEveryOther(queue(2), new RaftError("ERR_NOT_LEADER", "p2 is not the leader"));
+    expect(await open(call, 200)).toMatchObject({ p50: near(2), kinds: [] });
+  });
+
+  test("stops making calls although none is answered for minutes", async () => {
+    let made = 0;
+    const call = () => {
+      made++;
+      return delay(120_000).then(() => Promise.reject(TIMEOUT));
+    };
+    expect(await open(call, 100)).toMatchObject(LEFT_OUT);
+    expect(made).toBeLessThan(100 * 13);
   });
 
   test("above the machine's rate", async () => {

@@ -28,8 +28,7 @@ describe.each([...BENCHES.filter(({ name }) => NAMES.includes(name)), ownMachine
   });
 
   test.each([
-    ["drop", "0,5", "expected a number from 0 to 1"],
-    ["drop", "", "expected a number from 0 to 1"],
+    ...["0,1", "5", ""].map((text) => ["drop", text, "expected a probability from 0 to below 1, where 0.01 is 1 %"]),
     ["delay-ms", "0,0.5", "expected 0 or at least 1, since a timer cannot wait less than a millisecond"],
     ["disk-ms", "-1", "expected a number from 0 to 60000"],
   ])("refuses --%s %j", (flag, text, reason) => {

@@ -27,8 +27,22 @@ test("failover measures a module, even one that refuses every command", () => {
   expect(results[0]?.distribution?.count).toBe(1);
   expect(results[0]?.incidents).toContainEqual(FAILED_SNAPSHOT);
   const kinds = results[0]?.incidents?.map(({ kind }) => kind);
-  expect(kinds).toEqual(expect.arrayContaining(["failed in fill", "failed command"]));
-  expect(kinds).not.toContain("crash");
+  expect(kinds?.filter((kind) => kind !== "election")).toEqual(["failed snapshot"]);
+  expect(results[0]?.figures["threw"]?.median).toBe(1);
+});
+
+test("reads measures the queries of a module, alone and beside its commands", () => {
+  const line =
+    "reads --ways local,mixed --peers 1 --outstanding 2 --fill 1 --seconds 0.2 --warm-up 0 --durability process";
+  const module = `${moduleOf({ apply: 'throw new Error("no");' })} export const query = () => 1;`;
+  const { status, output, results } = run(line, module);
+  expect(status, output).toBe(0);
+  const [local, mixed] = results;
+  expect(local?.parameters).toMatchObject({ way: "local", machine: "commands.mjs", fill: 1 });
+  expect(local?.figures["reads/s"]?.median).toBeGreaterThan(0);
+  expect(local?.figures["threw"]).toBeUndefined();
+  expect(mixed?.figures["threw"]?.median).toBeGreaterThan(0);
+  expect(mixed?.figures["query p50 ms"]?.samples).toBeLessThan(mixed?.distribution?.count ?? 0);
 });
 
 test("each row has its own process, so that it inherits no memory, and one that fails spares the next", () => {
@@ -41,6 +55,8 @@ test("each row has its own process, so that it inherits no memory, and one that 
 test.each([
   ["latency --machine durabel", 'expected some of memory, durable, or the file of a module, got "durabel"'],
   ["latency --state-mb 1", "--state-mb is for the built-in maps"],
+  ["reads --bytes 1", "--bytes is for the built-in maps"],
+  ["reads", "commands.mjs makes no queries"],
   ["failover --machine durable", "--commands is not an option of failover here: it needs a module"],
 ])("%s is wrong usage", (line, message) => {
   expect(run(line, moduleOf({}))).toMatchObject({ status: 2, output: expect.stringContaining(message) });

@@ -6,7 +6,7 @@ vi.setConfig({ testTimeout: 120_000 });
 
 const MACHINE = compiled("test/fixtures/refusing-machine.ts");
 
-test("commands and queries are measured, and those that the machine refuses count as failed", () => {
+test("commands and queries are measured, and those that the machine refuses have a column", () => {
   const module =
     "export const command = (random, count) => (count % 2 ? 1 : -1); export const query = (random) => random();";
   const { status, output, results } = bench(["--machine", MACHINE], module);
@@ -14,10 +14,18 @@ test("commands and queries are measured, and those that the machine refuses coun
   expect(results.map(({ parameters }) => parameters["calls"])).toEqual(["commands", "queries"]);
   const [commands, queries] = results;
   expect(commands?.figures["commits/s"]?.median).toBeGreaterThan(0);
-  expect(commands?.figures["failed"]?.median).toBeGreaterThan(0);
+  expect(commands?.figures["threw"]?.median).toBeGreaterThan(0);
+  expect(commands?.figures["failed"]?.median).toBe(0);
   expect(commands?.notes?.join()).toContain("-1 is negative");
   expect(queries?.figures["reads/s"]?.median).toBeGreaterThan(0);
   expect(queries?.figures["failed"]?.median).toBe(0);
+});
+
+test("a workload whose commands all throw is measured, with the first error as a note", () => {
+  const { status, output, results } = bench(["--machine", MACHINE], "export default { command: () => -1 };");
+  expect(status, output).toBe(0);
+  expect(results[0]?.figures["threw"]?.median).toBe(results[0]?.distribution?.count);
+  expect(output).toContain("-1 is negative");
 });
 
 test("without --commands the machine's simulation is the workload", () => {
@@ -27,7 +35,6 @@ test("without --commands the machine's simulation is the workload", () => {
 });
 
 test.each([
-  ["export default { command: () => -1 };", 1, /all commands failed, the first with .*-1 is negative/],
   [
     "export function command() { throw new Error('no ids'); }",
     1,

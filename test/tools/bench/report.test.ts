@@ -8,7 +8,8 @@ import type { BenchDocument, BenchResult, Figure } from "../../../src/tools/benc
 import { summarize } from "../../../src/tools/bench/harness/figures.ts";
 import { Latencies } from "../../../src/tools/bench/harness/latencies.ts";
 import { combinations } from "../../../src/tools/bench/harness/options.ts";
-import { drawCharts } from "../../../src/tools/bench/report/charts.ts";
+import { chartsOf, drawCharts } from "../../../src/tools/bench/report/charts.ts";
+import { writeReport } from "../../../src/tools/bench/report/files.ts";
 import { drawReport } from "../../../src/tools/bench/report/page.ts";
 import { drawChart } from "../../../src/tools/bench/report/svg.ts";
 
@@ -208,7 +209,7 @@ test.each([
   ["recovery", { part: "log", machine: "memory" }, ["entries"]],
 ])("%s %j has a line for each series and each value that is not on the axis", (bench, fixed, axis) => {
   const lists = { series: ["flotilla", "flotilla, routed"], drop: [0, 0.05], diskMs: [0, 5] };
-  const charts = drawCharts(curves(bench, fixed, axis, lists));
+  const charts = drawCharts(curves(bench, fixed, axis, lists)).filter(({ title }) => !title.endsWith("over diskMs"));
   expect(charts).not.toEqual([]);
   for (const { svg } of charts) {
     const lines = linesIn(svg);
@@ -229,10 +230,13 @@ test("a chart with more lines than colours is divided, and each part has the riv
 });
 
 test.each(["throughput", "latency", "reads", "machine", "growth", "constructor"])(
-  "a user's benchmark with the name %j gets the chart of its latencies",
+  "a user's benchmark with the name %j gets the charts of a script",
   (name) => {
-    const charts = drawCharts([1, 64].map((outstanding) => oneRun(name, 20, { outstanding })));
-    expect(charts.map(({ title }) => title)).toEqual([`Latencies of ${name}`]);
+    const results = [1, 64].map((outstanding) => oneRun(name, 20, { outstanding, rate: 1, bytes: 1, way: "a" }));
+    expect(chartsOf({ ...DOCUMENT, command: "node mine.mts", results }).map(({ title }) => title)).toEqual([
+      ...["p90 ms", "commits/s"].map((figure) => `${name}: ${figure} over outstanding`),
+      `Latencies of ${name}`,
+    ]);
   },
 );
 
@@ -301,6 +305,15 @@ test("--from draws a document that --json or --report wrote", async () => {
   expect(names.filter((name) => name.endsWith(".svg"))).toHaveLength(drawCharts(DOCUMENT.results).length);
   for (const name of names)
     expect(readFileSync(join(again, name), "utf8")).toBe(readFileSync(join(report, name), "utf8"));
+});
+
+test("a reused folder loses the charts of the earlier report, and nothing else", async () => {
+  const report = folder();
+  await writeReport(report, DOCUMENT);
+  const copy = readFileSync(join(report, `${chartsOf(DOCUMENT)[0]?.name}.svg`));
+  writeFileSync(join(report, "kept.svg"), copy);
+  await writeReport(report, { ...DOCUMENT, results: [oneRun("sequential", 20)] });
+  expect(readdirSync(report)).toEqual(["index.html", "kept.svg", "latencies-of-sequential.svg", "results.json"]);
 });
 
 test("--from accepts only a document of --json, together with --report", async () => {

@@ -75,6 +75,42 @@ describe.each(LOOPS)("%s on a simulated cluster", (name, loop) => {
     expect(pending).toBe(0);
   });
 
+  test("has no latencies if calls find no leader, and says so", async () => {
+    await using cluster = await simulateCluster({ seed: 1 });
+    await cluster.faults.all({ drop: 1 });
+    await cluster.clock.advance(1_000);
+    const run = await loop(cluster, (count) => cluster.propose(count, { timeoutMs: 100 }), BRIEFLY);
+    expect(run).toMatchObject({ latencies: { count: 0 }, incidents: [{ kind: "no leader" }] });
+  });
+
+  test("has no latencies if a signal has ended some calls, and says so", async () => {
+    await using cluster = await simulateCluster({ seed: 1 });
+    await cluster.faults.all({ delayMs: 10 });
+    const call = (count: number) => {
+      const controller = new AbortController();
+      if (count % 2 === 0) void cluster.clock.advance(5).then(() => controller.abort(new Error("too slow")));
+      return cluster.propose({ op: "put", key: "key", value: count }, { signal: controller.signal });
+    };
+    expect(await loop(cluster, call, BRIEFLY)).toMatchObject({
+      latencies: { count: 0 },
+      incidents: [{ kind: "timeouts" }],
+    });
+  });
+
+  test.each([1_000, 7_000])("does not call a scripted outage of %i ms an overload", async (ms) => {
+    await using cluster = await simulateCluster({ peers: 1, seed: 1 });
+    const peer = await cluster.leader();
+    const during = async () => {
+      await peer.pause();
+      await cluster.clock.advance(ms);
+      await peer.resume();
+    };
+    const { incidents } = await loop(cluster, putsOn(cluster), { warmUp: 0.1, during });
+    expect(incidents.map(({ kind }) => kind).filter((kind) => kind !== "outage")).toEqual(
+      ms > 5_000 ? ["timeouts"] : [],
+    );
+  });
+
   test("refuses what would give wrong figures, before any call", async () => {
     await using cluster = await simulateCluster({ peers: 1, seed: 1 });
     const call = () => expect.unreachable();

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BENCHES } from "../../../src/tools/bench/benches.ts";
 import type { BenchResult } from "../../../src/tools/bench/harness/document.ts";
+import { compiled } from "../../built/compiled.ts";
 import { folder, LONG_MS, run } from "./run-benches.ts";
 
 const BRIEFLY = { rate: "200", seconds: "0.5" };
@@ -91,6 +92,29 @@ test.each([
   const { results } = await runVirtual(name, flags);
   expect(mediansOf(results).every((ms) => ms > 0)).toBe(true);
   expect((await runVirtual(name, flags)).results).toEqual(results);
+});
+
+test("a command for which the machine throws has a latency and a column, and is no incident", OPTIONS, async () => {
+  const machine = compiled("test/fixtures/refusing-machine.ts");
+  const commands = join(folder(), "commands.mjs");
+  writeFileSync(commands, "export const command = (random, count) => (count % 2 ? 1 : -1);");
+  const [result] = (await runVirtual("latency", { ...BRIEFLY, machine, commands, fill: "20" })).results;
+  expect(result).toMatchObject({
+    distribution: { count: 100 },
+    figures: { threw: { median: 50 }, failed: { median: 0 } },
+  });
+  expect(result?.incidents).toBeUndefined();
+});
+
+test.each([
+  ["latency", { ...BRIEFLY, drop: "0,0.999" }],
+  ["latency", { ...BRIEFLY, "delay-ms": "0,1000" }],
+  ["failover", { trials: "1", faults: "crash", drop: "0,0.999" }],
+])("%s %j ends the row that has no leader, and says so", OPTIONS, async (name, flags) => {
+  const benches = BENCHES.filter((bench) => bench.name === name);
+  const { document, failed } = await run(benches, { virtual: "true", ...flags });
+  expect([failed, document.results.length]).toEqual([1, 1]);
+  expect(document.skipped).toEqual([{ bench: name, reason: expect.stringContaining("no leader for 3 s") }]);
 });
 
 test.each([

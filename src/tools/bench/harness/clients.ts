@@ -12,7 +12,7 @@ export interface Clients {
   isOver(now: number): boolean;
   onDone(latencyMs: number, client: number): void;
   /** The client continues when this resolves. Without it, the first failure rejects the run. */
-  onFailure?(error: unknown, client: number): Promise<void>;
+  onFailure?(error: unknown, client: number, latencyMs: number): Promise<void>;
   /** Asked after each call, with its start and end. The client waits for a promise that this returns. */
   pause?(from: number, now: number): Promise<void> | undefined;
 }
@@ -30,7 +30,7 @@ export async function runClients(call: (...args: Parameters<MakeCall>) => unknow
         onDone(now - from, id);
       } catch (error) {
         if (onFailure === undefined) throw error;
-        await onFailure(error, id);
+        await onFailure(error, id, clients.now() - from);
         now = clients.now();
       }
       const paused = pause?.(from, now);

@@ -1,5 +1,6 @@
 // The faults that last for a whole run: lossy links, slow links and slow disks.
 import type { Supervisor } from "../../../actors/app/supervisor.ts";
+import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { number, type Parser } from "../../text/parsers.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import type { Row } from "./bench.ts";
@@ -23,8 +24,15 @@ const linkDelay: Parser<number> = (text) => {
   throw new UsageError("expected 0 or at least 1, since a timer cannot wait less than a millisecond");
 };
 
+/** A cluster that loses every message has nothing to measure, and other tools read 1 as 1 %. */
+const loss: Parser<number> = (text) => {
+  const probability = unlessThrown(() => number(0, 1)(text));
+  if (probability !== undefined && probability < 1) return probability;
+  throw new UsageError("expected a probability from 0 to below 1, where 0.01 is 1 %");
+};
+
 export const CONDITION_OPTIONS = {
-  drop: option(listOf(number(0, 1)), "probabilities that a message between peers is lost; 0.05 is 5 %", "0"),
+  drop: option(listOf(loss), "probabilities that a message between peers is lost; 0.05 is 5 %", "0"),
   delayMs: option(listOf(linkDelay), "one-way delays of each link between peers: 0, or at least 1", "0"),
   diskMs: option(listOf(MILLISECONDS), "times that are added to each write of every peer", "0"),
 };
@@ -45,6 +53,10 @@ const NAMES = Object.keys(CONDITION_OPTIONS) as (keyof Conditions)[];
 export function conditionsOf(values: Values<typeof CONDITION_OPTIONS>, specified: ReadonlySet<string>): Conditions[] {
   const names = NAMES.filter((name) => specified.has(flagOf(name, CONDITION_OPTIONS[name])));
   return combinations<Conditions>(Object.fromEntries(names.map((name) => [name, values[name]])));
+}
+
+export function hasFaults(conditions: Conditions): boolean {
+  return NAMES.some((name) => (conditions[name] ?? 0) > 0);
 }
 
 /** Adds the conditions to the parameters of a row, and explains them in its notes. */

@@ -20,11 +20,16 @@ export interface Distribution {
   readonly count: number;
   /** From the lowest value, at 0, to the highest, at 1. Empty if there are no values. */
   readonly quantiles: readonly (readonly [part: number, value: number])[];
+  /**
+   * With several runs, `quantiles` pools their values. This has the median of each quantile over the runs instead, and
+   * its spread, like a {@link Figure}. It leaves out the quantiles for which a run has too few values.
+   */
+  readonly medians?: readonly (readonly [part: number, median: number, low: number, high: number])[];
 }
 
 /** Something that has spoiled a run. */
 export interface Incident {
-  /** Its name in a table: "overloaded", "crash", "election", ... */
+  /** Its name in a table: "overloaded", "timeouts", "crash", "election", ... */
   readonly kind: string;
   /** How often it occurred. */
   readonly count: number;

@@ -1,20 +1,30 @@
 import { median, quantile } from "../../../base/quantiles.ts";
-import type { BenchResult, Figure, Incident, Timeline } from "./document.ts";
+import type { BenchResult, Distribution, Figure, Incident, Timeline } from "./document.ts";
 import { describeIncident, Incidents } from "./incidents.ts";
 import { type Latencies, together } from "./latencies.ts";
-import { partIn } from "./percentiles.ts";
+import { partIn, samplesNeededFor } from "./percentiles.ts";
 
 /** What one run has measured. */
 export interface Sample {
   /** The figures by name, which includes the unit. One that is undefined or not finite was not measured. */
   readonly figures: Readonly<Record<string, number | undefined>>;
-  readonly latencies?: Latencies;
+  readonly latencies?: Latencies | undefined;
   /** The number of samples behind each percentile among the figures, by name. Default: that of `latencies`. */
   readonly counts?: Readonly<Record<string, number>>;
   /** The error of the first call that failed. */
   readonly failure?: string | undefined;
-  readonly incidents?: readonly Incident[];
+  /** The number of calls for which the state machine threw. It becomes a figure if that happened in any run of the row. */
+  readonly threw?: number | undefined;
+  /** The error of the first of those. */
+  readonly firstThrown?: string | undefined;
+  readonly incidents?: readonly Incident[] | undefined;
   readonly timeline?: Timeline;
+}
+
+/** A sample with these figures, and with the outcomes of a loop's calls. */
+export function withOutcomes(run: Omit<Sample, "figures">, figures: Sample["figures"]): Sample {
+  const { latencies, failure, threw, firstThrown, incidents } = run;
+  return { figures, latencies, failure, threw, firstThrown, incidents };
 }
 
 /** Summarizes the runs of one row: their figures, all of their latencies, and what has gone wrong. */
@@ -26,13 +36,31 @@ export function summarize(
   const incidents = new Incidents().take(samples.flatMap((sample) => sample.incidents ?? []));
   const notes = incidents.map(describeIncident);
   if (failure) notes.push(`Some calls failed. They are excluded from the latencies. The first failed with ${failure}`);
+  const thrown = samples.find((sample) => sample.firstThrown !== undefined)?.firstThrown;
+  if (thrown) notes.push(`The calls under "threw" count in the rate and the latencies. The first got ${thrown}`);
+  const runs = samples.map(({ figures, threw }) => (thrown ? { ...figures, threw } : figures));
   return {
-    figures: withCounts(figures(samples.map((sample) => sample.figures)), samples),
-    ...(latencies.length > 0 && { distribution: together(latencies).distribution() }),
+    figures: withCounts(figures(runs), samples),
+    ...(latencies.length > 0 && { distribution: distributionOf(latencies) }),
     ...(samples[0]?.timeline && { timeline: samples[0].timeline }),
     ...(incidents.length > 0 && { incidents }),
     notes,
   };
+}
+
+/** The medians are computed like the figures of a table, so that a chart of them agrees with it. */
+function distributionOf(all: readonly Latencies[]): Distribution {
+  const pooled = together(all).distribution();
+  const runs = all.filter(({ count }) => count > 0);
+  if (runs.length < 2) return pooled;
+  const supported = pooled.quantiles.filter(
+    ([part]) => part === 1 || runs.every(({ count }) => count >= samplesNeededFor(part)),
+  );
+  const medians = supported.map(([part]) => {
+    const values = runs.map((run) => run.quantile(part));
+    return [part, median(values), quantile(values, 0), quantile(values, 1)] as const;
+  });
+  return { ...pooled, medians };
 }
 
 /** Adds to each percentile the fewest samples that a run had for it. */

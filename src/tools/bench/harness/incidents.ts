@@ -2,7 +2,10 @@ import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import type { ClusterEvent } from "../../../cluster/monitoring/cluster-event.ts";
 import type { BenchResult, Incident } from "./document.ts";
 
+// The kinds of incident that a loop reports, and after which a row may lack its rate and its latencies.
 export const OVERLOADED = "overloaded";
+export const TIMEOUTS = "timeouts";
+export const NO_LEADER = "no leader";
 
 /** Counts incidents by kind. */
 export class Incidents {

@@ -3,7 +3,8 @@ import { type RunContext, Unmeasurable } from "./bench.ts";
 import type { MakeCall } from "./clients.ts";
 import { type BenchCluster, startCluster } from "./cluster.ts";
 import { applyConditions, type Conditions } from "./conditions.ts";
-import type { Sample } from "./figures.ts";
+import { type Sample, withOutcomes } from "./figures.ts";
+import { whileLed } from "./leader.ts";
 import { type ClosedLoop, closedLoop, closedLoopMicros, type LoopRun } from "./loops.ts";
 
 /** A cluster with any state machine, and the calls that clients make on it. */
@@ -29,17 +30,21 @@ export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop)
   const generatorMicros = await closedLoopMicros(outstanding, signal);
   await using cluster = await startCluster(context, load.cluster);
   const call = await load.prepare(cluster);
-  await applyConditions(cluster.supervisor, load.conditions ?? {});
+  const { supervisor } = cluster;
+  const { conditions = {} } = load;
+  await applyConditions(supervisor, conditions);
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
-  const run = await closedLoop(cluster.supervisor, call, { outstanding, seconds, warmUp, signal, counter });
+  const run = await whileLed(signal, supervisor, conditions, (signal) =>
+    closedLoop(supervisor, call, { outstanding, seconds, warmUp, signal, counter }),
+  );
   return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };
 }
 
-/** @throws Unmeasurable if no call has succeeded, unless overload is the reason. */
-export function checkSuccess({ done, latencies, failure, incidents }: LoopRun, calls: string): void {
-  if (done > 0 || latencies.count > 0) return;
-  if (Number.isNaN(done) && !incidents.some(({ kind }) => kind === "crash")) return;
-  throw new Unmeasurable(`${done === 0 ? "all " : ""}${calls} failed, the first with ${failure}`, incidents);
+/** @throws Unmeasurable if no call was answered, unless timeouts without a crash are the reason. */
+export function checkSuccess({ applied, latencies, failure, incidents }: LoopRun, calls: string): void {
+  if (applied > 0 || latencies.count > 0) return;
+  if (Number.isNaN(applied) && !incidents.some(({ kind }) => kind === "crash")) return;
+  throw new Unmeasurable(`${applied === 0 ? "all " : ""}${calls} failed, the first with ${failure}`, incidents);
 }
 
 /**
@@ -50,21 +55,13 @@ export function checkSuccess({ done, latencies, failure, incidents }: LoopRun, c
  * @param names what the table calls the rate, and a single call.
  */
 export function sampleOf(
-  {
-    span,
-    done,
-    applied,
-    latencies,
-    failures,
-    failure,
-    incidents,
-    generatorMicros = Number.NaN,
-  }: Omit<LoadRun, "counted" | "figures" | "isVirtual">,
+  run: Omit<Sample, "figures"> & Pick<LoadRun, "span" | "applied" | "latencies" | "failures" | "generatorMicros">,
   more: Sample["figures"] = {},
   names = { rate: "commits/s", call: "a command" },
 ): Sample {
+  const { span, applied, latencies, failures, generatorMicros = Number.NaN } = run;
   const figures = {
-    [names.rate]: done / span.seconds,
+    [names.rate]: applied / span.seconds,
     ...latencies.percentiles(50, 99, 99.9),
     [`CPU µs ${names.call}`]: (span.cpuSeconds * 1e6) / applied,
     "cores busy": span.cpuSeconds / span.seconds,
@@ -74,5 +71,5 @@ export function sampleOf(
     "RSS MB": span.rssMb,
     failed: failures,
   };
-  return { figures: { ...figures, ...more }, latencies, failure, incidents };
+  return withOutcomes(run, { ...figures, ...more });
 }

@@ -1,32 +1,39 @@
 import { EventEmitter, once } from "node:events";
-import { sum } from "../../../base/quantiles.ts";
 import { type Clock, sleep } from "../../../base/time/clock.ts";
 import { clearInterval, setImmediate, setInterval } from "../../../timers.ts";
 import { runClients } from "./clients.ts";
 import { clockOf, isVirtual, wait } from "./clock.ts";
 import type { Incident } from "./document.ts";
-import { OVERLOADED } from "./incidents.ts";
 import { type Latencies, together } from "./latencies.ts";
 import { checkLoop } from "./loop-checks.ts";
 import { pausesOn } from "./loop-pauses.ts";
 import { type Span, startSpan } from "./meter.ts";
+import { outcomeOf } from "./outcome.ts";
 import { isMachineError, Tally } from "./tally.ts";
 
 /** The outcomes of the calls in a period of time. */
 export interface LoopPhase {
-  /** The latencies of the calls that succeeded. Empty if any call timed out, since all percentiles would be too low. */
+  /**
+   * The latencies of the calls that succeeded, or for which the state machine threw. Empty if a timeout or a signal has
+   * ended any call, since all percentiles would be too low.
+   */
   readonly latencies: Latencies;
-  /** The number of calls that failed. */
+  /** The number of calls that failed, without those for which the state machine threw. */
   readonly failures: number;
   /** The error of the first call that failed, as text. */
   readonly failure: string | undefined;
+  /** The number of calls for which the state machine threw. Such a command was committed. */
+  readonly threw: number;
+  /** The error of the first of those, as text. */
+  readonly firstThrown: string | undefined;
 }
 
 /** What a loop has measured. The `run` of `benchmark` can return it. */
 export interface LoopRun extends LoopPhase {
   /**
    * The columns of a table, by name: "p50 ms", "p90 ms", "p99 ms", "max ms" and "failed". In real time also "calls/s",
-   * and "CPU µs a call" for all threads of this process. A figure that could not be measured is left out.
+   * and "CPU µs a call" for all threads of this process. "threw" is there if the state machine threw. A figure that could
+   * not be measured is left out.
    */
   readonly figures: Readonly<Record<string, number>>;
   /** Whether the loop ran on the clock of a simulated cluster. */
@@ -35,9 +42,12 @@ export interface LoopRun extends LoopPhase {
   readonly span: Span;
   /** The number of calls that succeeded during the measurement. NaN if any timed out, since it may yet be applied. */
   readonly done: number;
-  /** Like `done`, with the calls for which the state machine threw. */
+  /** Like `done`, with the calls for which the state machine threw. It gives the rate. */
   readonly applied: number;
-  /** Has the incident "overloaded" if calls timed out, were refused, or were due faster than they completed. */
+  /**
+   * Has "timeouts" if a timeout or a signal has ended calls, or "no leader" if they found none. Otherwise it has
+   * "overloaded" if calls were refused or were due faster than they completed, or "outage" if one stall explains that.
+   */
   readonly incidents: readonly Incident[];
   /** By how much `counter` grew during the measurement; NaN without one. */
   readonly counted: number;
@@ -99,7 +109,7 @@ const BACKOFF_MS = 10;
  * @param cluster the cluster or app that is called. A simulated cluster's clock is used, and otherwise real time, as it
  * is with undefined.
  * @param call makes one call. `count` numbers all calls from 0, and `client` the clients. If it throws or rejects, that
- * counts as a failure, and the client waits for 10 ms unless the state machine threw. The loop waits for every call.
+ * counts as a failure and the client waits for 10 ms, unless the state machine threw. The loop waits for every call.
  * @throws RaftError `ERR_INVALID_OPTION`; whatever `during` or `counter` throws; the reason of `signal`.
  */
 export async function closedLoop(
@@ -130,8 +140,8 @@ export async function closedLoop(
       loop.tally.succeed(ms);
       arrive(client);
     },
-    async onFailure(error, client) {
-      loop.tally.fail(error);
+    async onFailure(error, client, ms) {
+      loop.tally.reject(error, ms);
       arrive(client);
       if (!isMachineError(error)) await sleep(clock, BACKOFF_MS);
     },
@@ -139,7 +149,7 @@ export async function closedLoop(
   try {
     await warmUp(clock, options);
     const { completed, ...run } = await measure(options, loop);
-    return withFigures({ ...run, ...outcomeOf(completed, [completed], "Use fewer clients.") });
+    return withFigures({ ...run, ...outcomeOf(completed, [completed]) });
   } finally {
     isOver = true;
     await clients;
@@ -151,6 +161,12 @@ export async function closedLoop(
  * making them all at once would cause another stall, with even more calls due after it.
  */
 const MAX_CALLS_PER_ITERATION = 1_000;
+
+/**
+ * How long an open loop waits for a result at which to begin or end its measurement, beyond the interval of its calls.
+ * It keeps making calls meanwhile, and theirs may be a long timeout. This is the default timeout of a call.
+ */
+const MAX_BOUNDARY_MS = 5_000;
 
 /** A virtual timer fires exactly when a call is due, but for a rounding error. */
 const TOLERANCE_MS = 1e-6;
@@ -174,7 +190,7 @@ export interface OpenLoopRun extends LoopRun {
  * @param cluster the cluster or app that is called. A simulated cluster's clock is used, and otherwise real time, as it
  * is with undefined.
  * @param call makes one call. `count` numbers the calls from 0, and each is due `count / rate` seconds after the start.
- * If it throws or rejects, that counts as a failure. The loop waits for every call.
+ * If it throws or rejects, that counts as a failure, unless the state machine threw. The loop waits for every call.
  * @throws RaftError `ERR_INVALID_OPTION`; whatever `during` or `counter` throws; the reason of `signal`.
  */
 export async function openLoop(
@@ -187,25 +203,29 @@ export async function openLoop(
   // A call belongs to the phase in which it was due, however late it is made or completes.
   let phase = new Tally();
   const phases: Tally[] = [];
-  const loop: RunningLoop = { clock, tally: new Tally(), events: new EventEmitter() };
+  const maxBoundaryMs = MAX_BOUNDARY_MS + 1_000 / options.rate;
+  const loop: RunningLoop = { clock, tally: new Tally(), events: new EventEmitter(), maxBoundaryMs };
   let made = 0;
   const waiting = new Set<Promise<void>>();
   const begunAt = clock.now();
+  let answeredAt = begunAt;
   const dueAt = (at: number) => begunAt + (at * 1_000) / options.rate;
   const makeDueCalls = (max: number) => {
     const now = clock.now() + TOLERANCE_MS;
     const end = made + max;
+    loop.tally.stallMs = Math.max(loop.tally.stallMs, now - answeredAt);
     for (let due = dueAt(made); due <= now && made < end; due = dueAt(++made)) {
       const ownPhase = phase;
       ownPhase.lateness.record(clock.now() - due);
       const answered = attempt(call, made).then(
         () => {
-          ownPhase.succeed(clock.now() - due);
-          loop.tally.done++;
+          answeredAt = clock.now();
+          ownPhase.succeed(answeredAt - due);
+          loop.tally.answered++;
         },
         (error: unknown) => {
-          ownPhase.fail(error);
-          loop.tally.fail(error);
+          if (isMachineError(error)) answeredAt = clock.now();
+          for (const tally of [ownPhase, loop.tally]) tally.reject(error, clock.now() - due);
         },
       );
       waiting.add(answered);
@@ -239,8 +259,10 @@ export async function openLoop(
     await Promise.allSettled([period, measuring]);
     stopTicks();
     const [unanswered, { completed, ...run }] = await Promise.all([period, measuring, Promise.all(waiting)]);
+    // The signal may have ended the last calls.
+    options.signal?.throwIfAborted();
     const lateness = together(phases.map((one) => one.lateness));
-    const outcome = outcomeOf(completed, phases, "Use a lower rate.", options.rate * run.span.seconds);
+    const outcome = outcomeOf(completed, phases, { rate: options.rate, seconds: run.span.seconds });
     return { ...withFigures({ ...run, ...outcome }), unanswered, phases, lateness };
   } finally {
     stopTicks();
@@ -282,42 +304,15 @@ function attempt(call: (count: number) => unknown, count: number): Promise<unkno
   }
 }
 
-/** An open loop is overloaded if it completes less than this share of the calls that were due. */
-const MIN_COMPLETED = 0.9;
-
-/**
- * @param completed the calls that completed during the measurement, which give the rate.
- * @param phases the calls that give the latencies.
- * @param due how many calls an open loop had to complete.
- */
-function outcomeOf(completed: Tally, phases: readonly Tally[], advice: string, due = 0) {
-  // A command that has timed out may still be applied, so the work that was done is unknown.
-  const isUnknown = [completed, ...phases].some(({ timeouts }) => timeouts > 0);
-  const isBehind = completed.done + completed.failures < Math.floor(MIN_COMPLETED * due);
-  const overload = [
-    isUnknown && "calls timed out, so the rate, the latencies and the CPU time a call of such a run are left out",
-    phases.some(({ refused }) => refused > 0) && "calls were refused, so the figures are those of the others",
-    isBehind && "calls were due faster than they completed, so the latencies depend on the length of the run",
-  ].find(Boolean);
-  const done = isUnknown ? Number.NaN : completed.done;
-  return {
-    done,
-    applied: done + completed.thrown,
-    latencies: together(isUnknown ? [] : phases.map(({ latencies }) => latencies)),
-    failures: sum(phases.map(({ failures }) => failures)),
-    failure: phases.find(({ failure }) => failure !== undefined)?.failure,
-    incidents: overload ? [{ kind: OVERLOADED, count: 1, detail: `${overload}. ${advice}` }] : [],
-  };
-}
-
 function withFigures(run: Omit<LoopRun, "figures">): LoopRun {
-  const { span, done, applied, latencies, failures } = run;
+  const { span, applied, latencies, failures, threw } = run;
   const all = {
     ...latencies.percentiles(50, 90, 99, 100),
     // Steps cost no virtual time, so a rate would say nothing about any machine.
-    "calls/s": run.isVirtual ? Number.NaN : done / span.seconds,
+    "calls/s": run.isVirtual ? Number.NaN : applied / span.seconds,
     "CPU µs a call": (span.cpuSeconds * 1e6) / applied,
     failed: failures,
+    ...(threw > 0 && { threw }),
   };
   return { ...run, figures: Object.fromEntries(Object.entries(all).filter(([, value]) => Number.isFinite(value))) };
 }
@@ -328,6 +323,8 @@ interface RunningLoop {
   tally: Tally;
   /** Emits "boundary" with each result after which a measurement may begin or end. */
   readonly events: EventEmitter;
+  /** After how long a measurement begins or ends without such a result. Default: never. */
+  readonly maxBoundaryMs?: number;
 }
 
 /**
@@ -336,9 +333,13 @@ interface RunningLoop {
  */
 async function measure(options: LoopOptions, loop: RunningLoop) {
   const { signal, counter = () => Number.NaN } = options;
-  const { clock } = loop;
+  const { clock, events, maxBoundaryMs } = loop;
   const switchAtBoundary = async (next: Tally) => {
-    await once(loop.events, "boundary", { signal }).finally(() => signal?.throwIfAborted());
+    const cancel = maxBoundaryMs === undefined ? undefined : clock.after(maxBoundaryMs, () => events.emit("boundary"));
+    await once(events, "boundary", { signal }).finally(() => {
+      cancel?.();
+      signal?.throwIfAborted();
+    });
     // The rest of the burst.
     await sleep(clock, 0);
     loop.tally = next;

@@ -93,7 +93,7 @@ class Client {
     await delay(seconds * 1_000, undefined, { signal });
     await once(this.#port, "message", { signal });
     const [span, latencies, done] = [stop(), this.#latencies, this.#latencies.count];
-    return sampleOf({ span, latencies, done, applied: done, failures: 0, failure: undefined, incidents: [] });
+    return sampleOf({ span, latencies, applied: done, failures: 0 });
   }
 
   stop(): void {

@@ -1,5 +1,4 @@
 import type { Peer } from "../../../actors/app/peer-handle.ts";
-import type { Supervisor } from "../../../actors/app/supervisor.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { headlineOf, messageOf, printed } from "../../../base/errors/thrown.ts";
 import { seededRandom } from "../../../base/random.ts";
@@ -24,7 +23,7 @@ const REMEMBERED = 1_000;
 export interface OwnCalls {
   readonly machine: MachineOptions<unknown>;
   propose(to: Pick<Peer, "propose">, options?: Parameters<Peer["propose"]>[1]): Promise<void>;
-  query(supervisor: Supervisor): Promise<void>;
+  query(to: Pick<Peer, "query">, options?: Parameters<Peer["query"]>[1]): Promise<void>;
   fill(cluster: AnyCluster): Promise<void>;
 }
 
@@ -76,7 +75,7 @@ export async function withOwnCalls<Result>(
       call("command(random, count)", nextCommand, async (command) =>
         remember({ command, result: (await to.propose(command, options)).result }),
       ),
-    query: (supervisor) => call("query(random)", nextQuery, (query) => supervisor.query(query)),
+    query: (to, options) => call("query(random)", nextQuery, (query) => to.query(query, options)),
     async fill({ supervisor, incidents }) {
       const unfilled = (why: string) => new Unmeasurable(`the state cannot be filled: ${why}`, incidents.take());
       const clock = clockOf(supervisor);
@@ -91,8 +90,8 @@ export async function withOwnCalls<Result>(
         onDone() {},
         async onFailure(error) {
           signal.throwIfAborted();
-          if (isMachineError(error)) incidents.add({ kind: "failed in fill", count: 1, detail: messageOf(error) });
-          // A crash or an election cuts calls short, and is reported as an incident.
+          // A command for which the machine throws was committed. Others may be cut short by a crash or an election,
+          // which is reported as an incident.
           if (isMachineError(error) || isCutShort(error)) return;
           throw unfilled(headlineOf(error));
         },

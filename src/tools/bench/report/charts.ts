@@ -1,4 +1,5 @@
-import type { BenchResult } from "../harness/document.ts";
+import type { BenchDocument, BenchResult } from "../harness/document.ts";
+import { answers, scriptAnswers } from "./answers.ts";
 import { distributions } from "./distributions.ts";
 import { divide, linesOf } from "./lines.ts";
 import type { Axis } from "./scale.ts";
@@ -13,57 +14,61 @@ export interface DrawnChart {
   readonly svg: string;
 }
 
-/**
- * The benchmarks with charts of their own. Any other gets the distribution of its latencies. So does a user's benchmark
- * with one of these names, which is recognized by its lack of the parameter that is given here.
- */
-const CHARTED = new Map([
-  ["throughput", "bytes"],
-  ["limit", "bytes"],
-  ["versus", "bytes"],
-  ["latency", "rate"],
-  ["failover", "fault"],
-  ["reads", "way"],
-  ["growth", "part"],
-  ["recovery", "part"],
-  ["machine", "calls"],
-]);
+/** The benchmarks with curves over "outstanding", whose other parameters can be varied too. */
+const CLOSED_LOOPS = ["throughput", "reads", "machine"];
+/** The benchmarks whose own charts show all that they vary. */
+const SELF_CONTAINED = ["limit", "versus", "growth", "recovery"];
+/** Within the limit of every file system. */
+const MAX_NAME_LENGTH = 120;
 
-function isCharted({ bench, parameters }: BenchResult): boolean {
-  const parameter = CHARTED.get(bench);
-  return parameter !== undefined && parameter in parameters;
+/** Draws the charts of a document. That of `benchmark()` may have any name, even one of ours, and only its command tells. */
+export function chartsOf({ command, results }: BenchDocument): DrawnChart[] {
+  return drawCharts(results, /^node( |$)/.test(command));
 }
 
-/** Draws the charts for which there are results. */
-export function drawCharts(all: readonly BenchResult[]): DrawnChart[] {
-  const supported = all.map(supportedPart);
-  const results = supported.filter(isCharted);
-  const of = (name: string) => results.filter(({ bench }) => bench === name);
-  const others = Map.groupBy(
-    supported.filter((result) => !isCharted(result)),
-    ({ bench }) => bench,
-  );
-  const charts = [
-    ...overOutstanding(results).flatMap(divide),
-    ...ownMachine(of("machine")).flatMap(divide),
+/** Draws the charts for which there are results. Those of the main figures come first. */
+export function drawCharts(all: readonly BenchResult[], isScript = false): DrawnChart[] {
+  const results = all.map(supportedPart);
+  const charts = isScript ? [...scriptAnswers(results), ...latenciesOfEach(results)] : builtInCharts(results);
+  const contestants = [...new Set(results.filter(({ bench }) => bench === "versus").map(({ series }) => series))];
+  const drawn = new Map<string, DrawnChart>();
+  for (const chart of charts.flatMap(divide)) {
+    let { title } = chart;
+    for (let number = 2; drawn.has(fileNameOf(title)); number++) title = `(${number}) ${chart.title}`;
+    const [name, svg] = [fileNameOf(title), drawChart({ ...chart, title }, contestants)];
+    if (svg !== undefined) drawn.set(name, { name, title, svg });
+  }
+  return [...drawn.values()];
+}
+
+/** The name of a chart's file, without the extension. */
+export function fileNameOf(title: string): string {
+  const words = title.toLowerCase().match(/[a-z0-9]+/g) ?? ["chart"];
+  return words.join("-").slice(0, MAX_NAME_LENGTH);
+}
+
+function builtInCharts(results: readonly BenchResult[]): Chart[] {
+  const of = (...names: string[]) => results.filter(({ bench }) => names.includes(bench));
+  const except = (...names: string[]) => results.filter(({ bench }) => !names.includes(bench));
+  return [
+    ...answers(of(...CLOSED_LOOPS), true),
+    ...overOutstanding(results),
+    ...answers(except(...CLOSED_LOOPS, ...SELF_CONTAINED)),
+    ...ownMachine(of("machine")),
     ...distributions(of("latency"), "Latencies in an open loop, from when a command was due", "commands"),
     ...distributions(of("failover"), "From the leader's loss to the next commit, all trials", "trials"),
-    ...timelines(supported),
-    ...ways(results).flatMap(divide),
-    ...growthCurves(results).flatMap(divide),
-    ...restarts(results).flatMap(divide),
+    ...timelines(results),
+    ...ways(results),
+    ...growthCurves(results),
+    ...restarts(results),
     ...distributions(of("throughput"), "Latencies in a closed loop", "commands"),
-    ...[...others].flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`)),
+    ...latenciesOfEach(except(...CLOSED_LOOPS, ...SELF_CONTAINED, "latency", "failover")),
   ];
-  const contestants = [...new Set(of("versus").map(({ series }) => series))];
-  return charts.flatMap((chart) => {
-    const svg = drawChart(chart, contestants);
-    const name = chart.title
-      .toLowerCase()
-      .replace(/[^a-z0-9]+/g, "-")
-      .replace(/-$/, "");
-    return svg === undefined ? [] : [{ name, title: chart.title, svg }];
-  });
+}
+
+function latenciesOfEach(results: readonly BenchResult[]): Chart[] {
+  const benches = Map.groupBy(results, ({ bench }) => bench);
+  return [...benches].flatMap(([bench, own]) => distributions(own, `Latencies of ${bench}`));
 }
 
 function logAxis(label: string): Axis {

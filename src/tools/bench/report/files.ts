@@ -1,10 +1,10 @@
-import { mkdir, open, writeFile } from "node:fs/promises";
+import { mkdir, open, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { messageOf } from "../../../base/errors/thrown.ts";
 import { UsageError } from "../../text/usage-error.ts";
 import type { BenchDocument } from "../harness/document.ts";
-import { drawCharts } from "./charts.ts";
-import { drawReport } from "./page.ts";
+import { chartsOf, fileNameOf } from "./charts.ts";
+import { drawReport, TITLE } from "./page.ts";
 
 /** Checks that the report can be written before hours are spent measuring. @throws UsageError */
 export async function prepareReport(option: string, folder: string): Promise<void> {
@@ -29,11 +29,21 @@ export function writeDocument(file: string, document: BenchDocument): Promise<vo
   return writeFile(file, `${JSON.stringify(document, undefined, 2)}\n`);
 }
 
-/** Writes the page, each chart and the document into a folder. @returns the path of the page. */
+/** Writes the page, each chart and the document into a folder, in place of an earlier report. @returns the path of the page. */
 export async function writeReport(folder: string, document: BenchDocument): Promise<string> {
   const page = join(folder, "index.html");
   await writeDocument(join(folder, "results.json"), document);
+  await removeCharts(folder, await readFile(page, "utf8").catch(() => ""));
   await writeFile(page, drawReport(document));
-  for (const { name, svg } of drawCharts(document.results)) await writeFile(join(folder, `${name}.svg`), svg);
+  for (const { name, svg } of chartsOf(document)) await writeFile(join(folder, `${name}.svg`), svg);
   return page;
+}
+
+/** Removes the files of the charts that an earlier page shows. Any other file may be the user's. */
+async function removeCharts(folder: string, page: string): Promise<void> {
+  if (!page.includes(TITLE)) return;
+  for (const [, caption = ""] of page.matchAll(/<figcaption>([^<]*)/g)) {
+    // No character that HTML escapes is part of a file's name.
+    await rm(join(folder, `${fileNameOf(caption.replace(/&#?\w+;/g, " "))}.svg`), { force: true });
+  }
 }

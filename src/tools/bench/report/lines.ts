@@ -1,5 +1,7 @@
 import type { BenchResult, Figure } from "../harness/document.ts";
+import { short } from "../harness/figures.ts";
 import { incidentKinds } from "../harness/incidents.ts";
+import { isVirtualResult } from "../harness/virtual.ts";
 import { distinctionsAmong } from "./names.ts";
 import type { Chart, Line } from "./svg.ts";
 
@@ -10,10 +12,12 @@ const MAX_LINES = 8;
 export interface Plot {
   /** The parameter on the horizontal axis. */
   readonly over: string;
+  /** Its values in their order on the axis, if they are not numbers. */
+  readonly categories?: readonly (string | number)[];
   /** A result is drawn with the first of these figures that it has. */
   readonly figures: readonly string[];
   /** The beginning of a line's name. */
-  nameOf(result: BenchResult): string;
+  nameOf?(result: BenchResult): string;
   /** What that name, the axis or the title already says: parameters by their names, and "series". */
   readonly known: readonly string[];
   readonly isDashed?: boolean;
@@ -22,22 +26,28 @@ export interface Plot {
 /** A line for each series, and for each value of a parameter that is not on the axis. */
 export function linesOf(results: readonly BenchResult[], plot: Plot): Line[] {
   const distinctionsOf = distinctionsAmong(results, [plot.over, ...plot.known]);
-  const nameOf = (result: BenchResult) => [plot.nameOf(result), ...distinctionsOf(result)].join(", ");
+  const nameOf = (result: BenchResult) =>
+    [plot.nameOf?.(result) ?? [], distinctionsOf(result)].flat().join(", ") || result.series;
   return Array.from(Map.groupBy(results, nameOf), ([name, own]) => ({
     name,
     remark: incidentKinds(own),
     contestant: own.find(({ bench }) => bench === "versus")?.series,
     isDashed: plot.isDashed ?? false,
-    points: pointsOf(own, plot),
+    isVirtual: own.some(isVirtualResult),
+    isUnordered: plot.categories !== undefined,
+    points: pointsOf(own, plot, name),
   }));
 }
 
-function pointsOf(results: readonly BenchResult[], { over, figures }: Plot): Line["points"] {
+function pointsOf(results: readonly BenchResult[], { over, categories, figures }: Plot, line: string): Line["points"] {
   return results
     .flatMap((result) => {
       const figure = figures.map((name): Figure | undefined => result.figures[name]).find((one) => one !== undefined);
       if (figure === undefined) return [];
-      return [{ x: Number(result.parameters[over]), y: figure.median, low: figure.low, high: figure.high }];
+      const { median, low, high } = figure;
+      const value = result.parameters[over] ?? "";
+      const title = `${line}${over && `, ${over} ${value}`}: ${short(median)}`;
+      return [{ x: categories?.indexOf(value) ?? Number(value), y: median, low, high, title }];
     })
     .sort((one, other) => one.x - other.x);
 }

@@ -11,11 +11,12 @@ export interface Axis {
   readonly scale: "linear" | "log";
   /** The grid lines, ascending, from one end of the axis to the other. Default: round numbers around the values. */
   readonly ticks?: readonly Tick[];
+  /** Leaves room before the first tick and after the last. */
+  readonly isInset?: boolean;
 }
 
 /** An axis that is fitted to its values. */
 export interface Scale {
-  /** At least two. */
   readonly ticks: readonly Tick[];
   /** The coordinate of a value. */
   at(value: number): number;
@@ -30,7 +31,8 @@ export function scaleOf(axis: Axis, values: readonly number[], from: number, to:
   const [least, most] = [Math.min(...extremes), Math.max(...extremes)];
   const isLog = axis.scale === "log" && least > 0;
   const domain = axis.ticks ? [least, most] : (isLog ? logRange : linearRange)(least, most);
-  const scale = isLog ? scaleLog(domain, [from, to]) : scaleLinear(domain, [from, to]);
+  const inset = axis.isInset ? (to - from) / (2 * Math.max(3, extremes.length)) : 0;
+  const scale = (isLog ? scaleLog : scaleLinear)(domain, [from + inset, to - inset]);
   const ticks = isLog ? thinOut(scale.ticks(TICKS)) : scale.ticks(TICKS);
   return {
     ticks: axis.ticks ?? ticks.map((at) => ({ at, text: tickText(at) })),

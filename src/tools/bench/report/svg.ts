@@ -11,6 +11,10 @@ export interface Line {
   readonly points: readonly Point[];
   /** Dashed lines show a baseline: a limit, or a rival. */
   readonly isDashed?: boolean;
+  /** Whether it was measured in virtual time. */
+  readonly isVirtual?: boolean;
+  /** Its points belong to categories. They are not connected, and stand beside those of the other lines. */
+  readonly isUnordered?: boolean;
   /** Draws each point with this marker, and does not connect them. */
   readonly marker?: "dot" | "cross";
   /** Default: the next one of the palette. */
@@ -32,6 +36,8 @@ export interface Chart {
   readonly x: Axis;
   readonly y: Axis;
   readonly lines: readonly Line[];
+  /** Sentences below the legend, each short enough for one row. */
+  readonly notes?: readonly string[];
   /** Shaded ranges of x, and their name in the legend. */
   readonly bands?: { readonly name: string; readonly spans: readonly Band[] };
 }
@@ -51,16 +57,21 @@ const TOP = 14;
 const BOTTOM = 46;
 const LEGEND_ROW = 18;
 const LABEL_ROW = 14;
+/** The distance between the points of one category. */
+const DODGE = 10;
 const BAND_COLOR = "#ece7dc";
 const DASHES = html` stroke-dasharray="6 4"`;
 /** A palette that is safe for colour blindness (after Okabe and Ito). */
 const COLORS = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5195", "#555555"];
 
+const VIRTUAL = "Time is virtual: it consists of the delays and timeouts of a simulated cluster.";
+const BARS = "Each point is the median of several runs. A bar reaches from the lowest run to the highest.";
+
 /** The style sheet. It is embedded in each chart, so that the SVG file is self-contained. */
 const STYLE = "text{font:12px system-ui,sans-serif;fill:#333}.label{font-weight:600}.grid{stroke:#e3e3e3}";
 
 /**
- * Draws a chart as SVG, with a legend below it. Screen readers read its title.
+ * Draws a chart as SVG, with a legend and notes below it. Screen readers read its title.
  * @param contestants those of the whole report. Each has the same colour in every chart.
  * @returns undefined when there is nothing to draw.
  */
@@ -80,17 +91,25 @@ export function drawChart(chart: Chart, contestants: readonly string[] = []): st
   const reserved = drawn.map(({ color, contestant = "" }) => color ?? COLORS[contestants.indexOf(contestant)]);
   const free = COLORS.filter((color) => !reserved.includes(color));
   const colors = reserved.map((color, at) => color ?? free.shift() ?? COLORS[at % COLORS.length]);
+  const isVirtual = drawn.every((line) => line.isVirtual);
+  const notes = [...(isVirtual ? [VIRTUAL] : []), ...(all.some(hasSpread) ? [BARS] : []), ...(chart.notes ?? [])];
+  const notesAt = HEIGHT + (drawn.length + (bands ? 1 : 0)) * LEGEND_ROW;
+  const acrossFor =
+    ({ isUnordered }: Line, at: number) =>
+    (value: number) =>
+      across.at(value) + (isUnordered ? DODGE * (at - (drawn.length - 1) / 2) : 0);
   const body = [
     ...spans.map((band) => drawBand(band, across.at, top)),
     ...across.ticks.map(({ at, text }) => verticalTick(across.at(at), top, text)),
     ...up.ticks.map(({ at, text }) => horizontalTick(up.at(at), text)),
     html`<text class="label" x="${(LEFT + WIDTH - RIGHT) / 2}" y="${HEIGHT - 8}" text-anchor="middle">${x.label}</text>`,
     html`<text class="label" transform="translate(14 ${(HEIGHT - BOTTOM + top) / 2}) rotate(-90)" text-anchor="middle">${y.label}</text>`,
-    ...drawn.map((line, at) => drawLine(line, colors[at] ?? "#000", across.at, up.at)),
-    ...drawn.map((line, at) => legend(line, colors[at] ?? "#000", HEIGHT + at * LEGEND_ROW)),
+    ...drawn.map((line, at) => drawLine(line, colors[at] ?? "#000", acrossFor(line, at), up.at)),
+    ...drawn.map((line, at) => legend(line, colors[at] ?? "#000", HEIGHT + at * LEGEND_ROW, isVirtual)),
     ...(bands ? [bandLegend(bands.name, HEIGHT + drawn.length * LEGEND_ROW)] : []),
+    ...notes.map((note, at) => html`<text x="${LEFT}" y="${notesAt + at * LEGEND_ROW + 8}">${note}</text>`),
   ];
-  const height = HEIGHT + (drawn.length + (bands ? 1 : 0)) * LEGEND_ROW + 6;
+  const height = notesAt + notes.length * LEGEND_ROW + 6;
   return String(html`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" role="img" aria-label="${title}">
 <style>${STYLE}</style><rect width="${WIDTH}" height="${height}" fill="#fff"/>
 ${body.map((element) => [element, "\n"])}</svg>
@@ -118,34 +137,46 @@ function drawBand({ from, to, label }: Band, across: Projection, top: number) {
   return html`<rect fill="${BAND_COLOR}" x="${across(from)}" y="${top}" width="${width}" height="${HEIGHT - BOTTOM - top}"/>${rows}`;
 }
 
-function drawMarker(marker: Line["marker"], color: string, x: number, y: number, tooltip: string) {
+/** It takes its colour from {@link colored}. */
+function drawMarker(marker: Line["marker"], x: number, y: number, tooltip: string) {
   const title = html`<title>${tooltip}</title>`;
-  if (marker === "cross") {
-    return html`<path stroke="${color}" stroke-width="1.5" d="M${x} ${y}m-3-3l6 6m0-6l-6 6">${title}</path>`;
-  }
-  return html`<circle fill="${color}" cx="${x}" cy="${y}" r="${marker === "dot" ? 1.8 : 3}">${title}</circle>`;
+  if (marker === "cross") return html`<path d="M${x} ${y}m-3-3l6 6m0-6l-6 6">${title}</path>`;
+  return html`<circle cx="${x}" cy="${y}" r="${marker === "dot" ? 1.8 : 3}">${title}</circle>`;
 }
 
-function drawLine({ name, points, isDashed, marker }: Line, color: string, across: Projection, up: Projection) {
+function colored(marker: Line["marker"], color: string, markers: unknown) {
+  if (marker === "cross") return html`<g stroke="${color}" stroke-width="1.5">${markers}</g>`;
+  return html`<g fill="${color}">${markers}</g>`;
+}
+
+function hasSpread({ low, high }: Point): boolean {
+  return low !== high;
+}
+
+function drawLine(line: Line, color: string, across: Projection, up: Projection) {
+  const { name, points, isDashed, isUnordered, marker } = line;
   const path = points.map(({ x, y }) => `${across(x)},${up(y)}`).join(" ");
-  const spreads = points.flatMap(({ x, low, high }) =>
-    low === undefined || high === undefined || low === high
-      ? []
-      : [html`<line stroke="${color}" x1="${across(x)}" x2="${across(x)}" y1="${up(low)}" y2="${up(high)}"/>`],
-  );
+  const connection = html`<polyline fill="none" stroke="${color}" stroke-width="2"${isDashed && DASHES} points="${path}"/>`;
+  const bars = points
+    .filter(hasSpread)
+    .map(
+      ({ x, y, low = y, high = y }) =>
+        html`<path stroke="${color}" fill="none" d="M${across(x)} ${up(low)}h4h-8h4V${up(high)}h4h-8"/>`,
+    );
   const dots = points.map(({ x, y, title }) => {
     const tooltip = title ?? `${name}: ${tickText(x)}, ${tickText(y)}`;
-    return drawMarker(marker, color, across(x), up(y), tooltip);
+    return drawMarker(marker, across(x), up(y), tooltip);
   });
-  if (marker !== undefined) return html`${dots}`;
-  return html`<polyline fill="none" stroke="${color}" stroke-width="2"${isDashed && DASHES} points="${path}"/>${spreads}${dots}`;
+  return html`${!marker && !isUnordered && connection}${bars}${colored(marker, color, dots)}`;
 }
 
-function legend({ name, remark, isDashed, marker }: Line, color: string, y: number) {
+/** @param isAllVirtual whether a note says so for the whole chart. */
+function legend({ name, remark, isDashed, isVirtual, marker }: Line, color: string, y: number, isAllVirtual: boolean) {
+  const remarks = [remark, isVirtual && !isAllVirtual && "virtual time"].filter(Boolean).join(", ");
   const sample = marker
-    ? drawMarker(marker, color, LEFT + 13, y, name)
+    ? colored(marker, color, drawMarker(marker, LEFT + 13, y, name))
     : html`<line stroke="${color}" stroke-width="2"${isDashed && DASHES} x1="${LEFT}" x2="${LEFT + 26}" y1="${y}" y2="${y}"/>`;
-  return html`${sample}${legendText(remark ? `${name} (${remark})` : name, y)}`;
+  return html`${sample}${legendText(remarks ? `${name} (${remarks})` : name, y)}`;
 }
 
 function bandLegend(name: string, y: number) {

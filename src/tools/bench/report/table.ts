@@ -1,7 +1,7 @@
 import { foldWords, splitTable, transpose } from "../../text/table.ts";
 import type { BenchResult, Figure } from "../harness/document.ts";
 import { short } from "../harness/figures.ts";
-import { OVERLOADED } from "../harness/incidents.ts";
+import { NO_LEADER, OVERLOADED, TIMEOUTS } from "../harness/incidents.ts";
 
 /** How many columns a table may have where no terminal limits it. */
 const DEFAULT_WIDTH = 120;
@@ -40,9 +40,9 @@ export function tablesOf(all: readonly BenchResult[]): ResultTable[] {
   }));
 }
 
-/** Whether a row is overloaded, or none of its calls has succeeded. */
+/** Whether a row is overloaded or has timeouts, or none of its calls has succeeded. */
 function mayLackFigures({ incidents = [], distribution }: BenchResult): boolean {
-  return distribution?.count === 0 || incidents.some(({ kind }) => kind === OVERLOADED);
+  return distribution?.count === 0 || incidents.some(({ kind }) => [OVERLOADED, TIMEOUTS, NO_LEADER].includes(kind));
 }
 
 /** A figure that is whole in every run is a count, and has no decimals. */
@@ -95,16 +95,21 @@ function partsOf(table: ResultTable, width: number): string[][] {
   if (fits(whole)) return whole;
 
   const { results } = table;
-  const valuesOf = (cell: Label[1]) => [...new Set(results.map(cell))];
-  const shared = table.labels.filter(([heading, cell]) => heading !== "" && valuesOf(cell).length === 1);
-  const settings = shared.map(([heading, cell]) => `${heading} ${valuesOf(cell)[0]}`);
-  const caption = settings.length === 0 ? [] : [foldWords(`${settings.join(", ")}:`, width)];
-  const labels = table.labels.filter((label) => !shared.includes(label));
+  const { labels, settings } = withoutShared(table);
+  const caption = settings === "" ? [] : [foldWords(settings, width)];
   const cells = cellsOf({ ...table, labels });
   const upright = splitTable(cells, labels.length, width, "right");
   const transposed = splitTable(transpose(cells), 1, width, "right");
-  const hasDistinctSeries = valuesOf(({ series }) => series).length === results.length;
+  const hasDistinctSeries = new Set(results.map(({ series }) => series)).size === results.length;
   return [...caption, ...(!fits(upright) && hasDistinctSeries && fits(transposed) ? transposed : upright)];
+}
+
+/** The labels that differ among the rows of a table, and a caption with the others, or "" if there are none. */
+export function withoutShared({ results, labels }: ResultTable): { labels: Label[]; settings: string } {
+  const valuesOf = (cell: Label[1]) => [...new Set(results.map(cell))];
+  const shared = labels.filter(([heading, cell]) => heading !== "" && valuesOf(cell).length === 1);
+  const settings = shared.map(([heading, cell]) => `${heading} ${valuesOf(cell)[0]}`).join(", ");
+  return { labels: labels.filter((label) => !shared.includes(label)), settings: settings && `${settings}:` };
 }
 
 function cellsOf({ results, labels, figures }: ResultTable): string[][] {
