@@ -168,7 +168,8 @@ test("the charts of failover and nemesis agree with their tables, and say virtua
     all(page, />([\d.,]+) ms<\/text>/g).map(([text]) => ({ value: numberIn(text) })),
     outages,
   );
-  expectDistribution(page, "Latencies of nemesis");
+  // Both tables have a column "max ms", and the distribution is of the second.
+  expectDistribution(page.replace("<th>max ms", "<th>"), "Latencies of nemesis");
   expect(page).toContain("calls of the warm-up");
   expect(new Set(all(page, /<h3>([^<]*)/g).flat()).size).toBe(2);
 });

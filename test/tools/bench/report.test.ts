@@ -168,7 +168,7 @@ test.each([[[64]], [[1, 64]]])("a state machine has charts, with %j outstanding"
   const results = ["commands", "queries"].flatMap((calls) =>
     counts.map((outstanding) => oneRun("machine", 20, { calls, peers: 3, durability: "disk", outstanding })),
   );
-  expect(new Set(drawCharts(results).map(({ name }) => name)).size).toBe(6);
+  expect(drawCharts(results).filter(({ title }) => title.includes("your state machine"))).toHaveLength(6);
 });
 
 /** The lines of a chart: their names in the legend, and the horizontal coordinates of their points. */
@@ -222,7 +222,8 @@ test.each([
 test("a chart with more lines than colours is divided, and each part has the rivals", () => {
   const own = curves("reads", LOAD, ["outstanding"], { way: ["leader", "lease", "local"], peers: [1, 3, 5] });
   const rival = curves("versus", { bytes: 256, operation: "read" }, ["outstanding"], { series: ["etcd"] });
-  const charts = drawCharts([...own, ...rival]);
+  const [answer, ...charts] = drawCharts([...own, ...rival]);
+  expect(answer?.title).toMatch(/over peers$/);
   expect(charts.map(({ name }) => name)).toEqual([1, 2].map((at) => `reads-over-outstanding-reads-${at}-of-2`));
   const [first, second] = charts.map(({ svg }) => linesIn(svg).map(({ name }) => name));
   expect(first).toHaveLength(9);

@@ -79,7 +79,7 @@ describe.each(LOOPS)("%s on a simulated cluster", (name, loop) => {
     await using cluster = await simulateCluster({ seed: 1 });
     await cluster.faults.all({ drop: 1 });
     await cluster.clock.advance(1_000);
-    const run = await loop(cluster, (count) => cluster.propose(count, { timeoutMs: 100 }), BRIEFLY);
+    const run = await loop(cluster, () => cluster.propose({ op: "put", key: "key", value: 1 }, { timeoutMs: 100 }), BRIEFLY);
     expect(run).toMatchObject({ latencies: { count: 0 }, incidents: [{ kind: "no leader" }] });
   });
 

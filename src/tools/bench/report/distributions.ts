@@ -1,5 +1,4 @@
 import type { BenchResult, Distribution } from "../harness/document.ts";
-import { short } from "../harness/figures.ts";
 import { incidentKinds } from "../harness/incidents.ts";
 import { samplesNeededFor } from "../harness/percentiles.ts";
 import { isVirtualResult } from "../harness/virtual.ts";
@@ -56,7 +55,7 @@ function percentilesOf({ count, quantiles, medians }: Distribution): Line["point
       const x = stretched(part);
       // A bar at every point would hide the lines.
       const hasBar = TICKS.some(({ at }) => at === x);
-      return { x, y, ...(hasBar && { low, high }), title: `${(part * 100).toFixed(3)} %: ${short(y)} ms` };
+      return { x, y, ...(hasBar && { low, high }), title: `${(part * 100).toFixed(3)} %: ${milliseconds(y)}` };
     });
 }
 
@@ -64,5 +63,9 @@ function slowestOf({ count, quantiles, medians }: Distribution, x: number): Line
   const title = `the slowest of ${medians ? "a run" : count}`;
   return (medians ?? quantiles)
     .filter(([part]) => part === 1)
-    .map(([, y, low = y, high = y]) => ({ x, y, low, high, title: `${title}: ${short(y)} ms` }));
+    .map(([, y, low = y, high = y]) => ({ x, y, low, high, title: `${title}: ${milliseconds(y)}` }));
+}
+
+function milliseconds(value: number): string {
+  return `${value >= 100 ? Math.round(value) : value.toPrecision(3)} ms`;
 }
