@@ -154,14 +154,14 @@ test("the charts of failover and nemesis agree with their tables, and say virtua
     );
     const page = drawReport(document);
     for (const [svg] of all(page, /<svg(.*?)<\/svg>/gs)) expect(svg).toContain("Time is virtual");
-    return { page, results: document.results };
+    return page;
   };
   const failover = await measure("failover", { trials: "20", faults: "crash,transfer" });
   const supported = Object.entries(PERCENTILES).filter(([, name]) => name !== "p99 ms");
-  expectDistribution(failover.page, "From the leader", supported);
-  expectSame(pointsIn(failover.page, "failover: "), column(failover.page, "p50 of groups ms"));
+  expectDistribution(failover, "From the leader", supported);
+  expectSame(pointsIn(failover, "failover: "), column(failover, "p50 of groups ms"));
 
-  const { page } = await measure("nemesis", { faults: "pause", rate: "50" });
+  const page = await measure("nemesis", { faults: "pause", rate: "50" });
   const outages = column(page, "without service ms");
   expectSame(pointsIn(page, "nemesis: "), outages);
   expectSame(
@@ -170,6 +170,8 @@ test("the charts of failover and nemesis agree with their tables, and say virtua
   );
   // Both tables have a column "max ms", and the distribution is of the second.
   expectDistribution(page.replace("<th>max ms", "<th>"), "Latencies of nemesis");
+  const failures = all(page, /l-6 6"><title>[^<]* up to ([\d.,]+) ms/g).map(([text]) => numberIn(text));
+  expect(Math.max(...failures)).toBe(column(page, "slowest failure ms")[0]);
   expect(page).toContain("calls of the warm-up");
   expect(new Set(all(page, /<h3>([^<]*)/g).flat()).size).toBe(2);
 });

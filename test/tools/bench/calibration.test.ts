@@ -120,7 +120,7 @@ describe("an open loop", () => {
     const from = performance.now();
     const full = new RaftError("ERR_OVERLOADED", "full");
     const call = () => (Math.abs(performance.now() - from - 1_500) < 200 ? Promise.reject(full) : delay(1));
-    expect(await open(call, 200)).toMatchObject({ kinds: ["outage"] });
+    expect(await open(call, 200)).toMatchObject({ kinds: ["stall"] });
   });
 
   test.each([

@@ -30,6 +30,7 @@ describe("the effects of a fault", () => {
       "without service ms": 160,
       "max ms": 160,
       failed: 2,
+      "slowest failure ms": 190,
       "of unknown outcome": 1,
     });
     expect(figuresOf({ ...episode, until: 1_800 }, calls)["without service ms"]).toBe(520);

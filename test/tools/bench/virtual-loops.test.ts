@@ -79,7 +79,11 @@ describe.each(LOOPS)("%s on a simulated cluster", (name, loop) => {
     await using cluster = await simulateCluster({ seed: 1 });
     await cluster.faults.all({ drop: 1 });
     await cluster.clock.advance(1_000);
-    const run = await loop(cluster, () => cluster.propose({ op: "put", key: "key", value: 1 }, { timeoutMs: 100 }), BRIEFLY);
+    const run = await loop(
+      cluster,
+      () => cluster.propose({ op: "put", key: "key", value: 1 }, { timeoutMs: 100 }),
+      BRIEFLY,
+    );
     expect(run).toMatchObject({ latencies: { count: 0 }, incidents: [{ kind: "no leader" }] });
   });
 
@@ -106,9 +110,7 @@ describe.each(LOOPS)("%s on a simulated cluster", (name, loop) => {
       await peer.resume();
     };
     const { incidents } = await loop(cluster, putsOn(cluster), { warmUp: 0.1, during });
-    expect(incidents.map(({ kind }) => kind).filter((kind) => kind !== "outage")).toEqual(
-      ms > 5_000 ? ["timeouts"] : [],
-    );
+    expect(incidents.map(({ kind }) => kind)).toEqual(ms > 5_000 ? ["timeouts"] : []);
   });
 
   test("refuses what would give wrong figures, before any call", async () => {

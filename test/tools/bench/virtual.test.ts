@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { BaseEngine } from "../../../src/cluster/client/base-engine.ts";
 import { BENCHES } from "../../../src/tools/bench/benches.ts";
 import type { BenchResult } from "../../../src/tools/bench/harness/document.ts";
 import { compiled } from "../../built/compiled.ts";
@@ -115,6 +116,24 @@ test.each([
   const { document, failed } = await run(benches, { virtual: "true", ...flags });
   expect([failed, document.results.length]).toEqual([1, 1]);
   expect(document.skipped).toEqual([{ bench: name, reason: expect.stringContaining("no leader for 3 s") }]);
+});
+
+test("an interruption ends the calls that wait for a leader", OPTIONS, async () => {
+  const controller = new AbortController();
+  const { propose } = BaseEngine.prototype;
+  const errors = new Set<string>();
+  let made = 0;
+  const spy = vi.spyOn(BaseEngine.prototype, "propose").mockImplementation(function (this: BaseEngine, ...args) {
+    if (++made === 20) controller.abort();
+    const result = propose.apply(this, args);
+    result.catch(({ code }) => errors.add(code));
+    return result;
+  });
+  onTestFinished(() => spy.mockRestore());
+  const benches = BENCHES.filter(({ name }) => name === "latency");
+  const { document } = await run(benches, { virtual: "true", ...BRIEFLY, drop: "0.999" }, controller.signal);
+  expect(document.skipped).toEqual([{ bench: "latency", reason: "ended early" }]);
+  expect([...errors]).toEqual(["ERR_ABORTED"]);
 });
 
 test.each([

@@ -46,7 +46,8 @@ export interface LoopRun extends LoopPhase {
   readonly applied: number;
   /**
    * Has "timeouts" if a timeout or a signal has ended calls, or "no leader" if they found none. Otherwise it has
-   * "overloaded" if calls were refused or were due faster than they completed, or "outage" if one stall explains that.
+   * "overloaded" if calls were refused or were due faster than they completed, unless one stall explains that.
+   * Such a "stall" is an incident only without `during`.
    */
   readonly incidents: readonly Incident[];
   /** By how much `counter` grew during the measurement; NaN without one. */
@@ -262,7 +263,8 @@ export async function openLoop(
     // The signal may have ended the last calls.
     options.signal?.throwIfAborted();
     const lateness = together(phases.map((one) => one.lateness));
-    const outcome = outcomeOf(completed, phases, { rate: options.rate, seconds: run.span.seconds });
+    const demand = { rate: options.rate, seconds: run.span.seconds, isScripted: options.during !== undefined };
+    const outcome = outcomeOf(completed, phases, demand);
     return { ...withFigures({ ...run, ...outcome }), unanswered, phases, lateness };
   } finally {
     stopTicks();

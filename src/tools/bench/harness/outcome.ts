@@ -13,7 +13,12 @@ const LEFT_OUT =
   "Its slowest calls are unknown, so the rate and the latencies of such a run are left out. Any that its row shows are those of the better runs.";
 
 /** The calls that an open loop had to complete. */
-type Demand = Readonly<Record<"rate" | "seconds", number>>;
+interface Demand {
+  readonly rate: number;
+  readonly seconds: number;
+  /** Whether the option `during` acted on the cluster meanwhile, so that a stall is what was to be measured. */
+  readonly isScripted: boolean;
+}
 
 /**
  * @param completed the calls that completed during the measurement, which give the rate.
@@ -56,7 +61,7 @@ function backlogIn(completed: Tally, phases: readonly Tally[], demand?: Demand):
   if (missed <= 0) return undefined;
   if (missed <= (rate * completed.stallMs) / 1_000) {
     const detail = `no call was answered for ${short(completed.stallMs)} ms, so fewer completed than were due.`;
-    return { kind: "outage", count: 1, detail };
+    return demand?.isScripted ? undefined : { kind: "stall", count: 1, detail };
   }
   const effect =
     refused > 0

@@ -11,12 +11,18 @@ const SLICE_MS = 25;
 export function figuresOf(episode: Episode, calls: readonly EndedCall[]): Sample["figures"] {
   const own = endedIn(episode, calls);
   const succeeded = own.filter(({ outcome }) => outcome === "ok");
+  const failed = own.filter(({ outcome }) => outcome !== "ok");
   return {
     "without service ms": withoutServiceMs(episode, calls),
-    "max ms": succeeded.length === 0 ? undefined : succeeded.reduce((most, call) => Math.max(most, latencyOf(call)), 0),
-    failed: own.length - succeeded.length,
+    "max ms": slowestOf(succeeded),
+    failed: failed.length,
+    "slowest failure ms": slowestOf(failed),
     "of unknown outcome": own.filter(({ outcome }) => outcome === "unknown").length,
   };
+}
+
+function slowestOf(calls: readonly EndedCall[]): number | undefined {
+  return calls.length === 0 ? undefined : calls.reduce((most, call) => Math.max(most, latencyOf(call)), 0);
 }
 
 /** The longest time in which no call succeeded. */

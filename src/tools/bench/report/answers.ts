@@ -12,7 +12,7 @@ const OF_LOOPS = ["p50 ms", "p90 ms", "p99 ms", "max ms", "calls/s", "CPU µs a 
 /** The main latency is the first of these for which there are enough samples. */
 const TAILS = ["p99 ms", "p90 ms", "p50 ms", "max ms"];
 /** From this ratio between its largest and its smallest value, an axis is logarithmic. */
-const LOG_RATIO = 30;
+const LOG_RATIO = 20;
 
 /** The main figures of a script, and all of its own. Those are drawn even if nothing varies. */
 export function scriptAnswers(results: readonly BenchResult[]): Chart[] {
@@ -73,7 +73,7 @@ function chartOf(results: readonly BenchResult[], figure: string, over = ""): Ch
   const values = valuesOf(results, over);
   const isNumeric = values.every((value) => typeof value === "number");
   const lines = linesOf(results, { over, figures: [figure], known: [], ...(!isNumeric && { categories: values }) });
-  const heights = lines.flatMap(({ points }) => points.map(({ y }) => y));
+  const heights = lines.flatMap(({ points }) => points.flatMap(({ y, low = y, high = y }) => [low, high]));
   return {
     title: `${results[0]?.bench}: ${figure}${over && ` over ${over}`}`,
     x: isNumeric ? numericAxis(over, values) : categoryAxis(over, values),

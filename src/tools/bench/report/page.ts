@@ -11,7 +11,7 @@ const STYLE = `body{font:15px/1.45 system-ui,sans-serif;margin:32px auto;max-wid
 p{max-width:860px;overflow-wrap:anywhere}figure{margin:24px 0 36px}figcaption{font-weight:600;margin-bottom:6px}
 svg{width:100%;max-width:860px;display:block}table{border-collapse:collapse;font-size:13px;margin:12px 0 20px}
 th,td{padding:3px 9px;text-align:right;vertical-align:top;border-bottom:1px solid #eee}th{font-weight:600;vertical-align:bottom}
-td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{display:block;color:#666;font-size:11px}
+td:first-child,th:first-child{text-align:left}code{font:13px ui-monospace,monospace}.spread{display:block;white-space:nowrap;color:#666;font-size:11px}
 .warning{padding:10px 14px;border-left:4px solid #d55e00;background:#fdf0e6}`;
 
 /** Only a report has this title. */
@@ -28,14 +28,16 @@ export function drawReport(document: BenchDocument): string {
   const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
   const kinds = incidentKinds(results);
   const spoiled = kinds === "" ? [] : [`Some runs were spoiled (${kinds}): see "incidents" in the tables.`];
+  const [answer, ...charts] = chartsOf(document).map(
+    ({ title, svg }) => html`<figure><figcaption>${title}</figcaption>\n${raw(svg)}</figure>\n`,
+  );
   return String(html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 ${raw(TITLE)}<style>${raw(STYLE)}</style></head><body>
 <h1>${names.length === 1 ? names[0] : "flotilla bench"}</h1>
 <p><code>${command}</code></p>
 ${[...warningsOf(document), ...spoiled].map((text) => html`<p class="warning"><strong>Warning.</strong> ${text}</p>\n`)}
-${missing.map((text) => html`<p>${text}</p>\n`)}
-${chartsOf(document).map(({ title, svg }) => html`<figure><figcaption>${title}</figcaption>\n${raw(svg)}</figure>\n`)}
+${answer}${missing.map((text) => html`<p>${text}</p>\n`)}${charts}
 <h2>All figures</h2>
 <p>${isSingleRun(results) ? SINGLE_RUN : SEVERAL_RUNS}</p>
 ${drawTables(results)}
