@@ -566,6 +566,9 @@ function spawnSupervisor(options: ParsedOptions, directory: OpenedCluster, share
     workerData,
     transferList,
     reuseThreads,
+    // This thread runs no code of the user, and a temporary cluster is seldom the last of its process. Bun cannot tell
+    // what a run has left in a thread.
+    isReusedByDefault: directory.temporary && process.versions["bun"] === undefined,
   });
 }
 

@@ -78,6 +78,8 @@ function trackResources(): ReadonlySet<number> {
       if ("hasRef" in resource && type !== "Immediate" && !OF_THREAD.has(type)) ids.add(id);
     },
     destroy: (id) => void ids.delete(id),
+    // Otherwise every `await` of a run would call the hook.
+    trackPromises: false,
   }).enable();
   return ids;
 }

@@ -54,6 +54,8 @@ export function spawnThread(
 export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList"> {
   /** The option `reuseThreads`. The thread's module must call `serveRuns`. */
   readonly reuseThreads?: boolean | undefined;
+  /** Whether the thread is reused if that option is undefined. Default false. */
+  readonly isReusedByDefault?: boolean;
   /** The URL of the state machine or the classes that the thread will import. */
   readonly imports?: string | undefined;
 }
@@ -61,7 +63,7 @@ export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | 
 /** Like {@link spawnThread}, but with `reuseThreads` it takes an idle thread if one was started in the same way. */
 export function startRun(
   module: ThreadModule,
-  { reuseThreads, ...options }: RunOptions,
+  { isReusedByDefault, reuseThreads = isReusedByDefault, ...options }: RunOptions,
   flags: readonly string[] = appFlags().common,
 ): ThreadLease {
   if (!reuseThreads) return spawnThread(module, options, flags);
