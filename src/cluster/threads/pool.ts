@@ -6,6 +6,7 @@ import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import { checkHome, ownModule } from "../../home.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
 import { delay } from "../../timers.ts";
+import { withCompileCache } from "./compile-cache.ts";
 import { isPausedInDebugger } from "./debugger.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 
@@ -55,6 +56,7 @@ export function startPool<Task, Result>(
     maxThreads: threads,
     workerData: OWN_THREAD,
     ...options,
+    env: withCompileCache(options.env),
     resourceLimits: { ...heapLimits(youngGenerationMb), ...resourceLimits },
   });
   let hasAborted = false;

@@ -6,6 +6,7 @@ import { heapLimits } from "../../base/system/memory-limit.ts";
 import { enclose, isOwn } from "../../base/system/own-messages.ts";
 import { ownModule } from "../../home.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
+import { withCompileCache } from "./compile-cache.ts";
 import { runInPool, type ThreadLease } from "./idle-threads.ts";
 import { asModule, loaderForThreads } from "./loader.ts";
 import { forwardOutput } from "./output.ts";
@@ -21,7 +22,7 @@ export type ThreadModule =
   | "services/hosts/replica-thread"
   | "services/object/runner/runner-thread";
 
-type SpawnOptions = Omit<WorkerOptions, "resourceLimits"> & Pick<RunOptions, "imports">;
+type SpawnOptions = Omit<WorkerOptions, "env" | "resourceLimits"> & Pick<RunOptions, "imports">;
 
 /** A worker that exchanges only flotilla's own messages with its thread, whose end of the channel is a `Parent`. */
 class OwnWorker extends Worker {
@@ -80,7 +81,7 @@ export function startRun(
 function withLimits(module: ThreadModule, { imports, ...options }: SpawnOptions, flags: readonly string[]) {
   const limits = heapLimits(youngGenerationMb(module, imports));
   const own = onlyWith(flags);
-  return { ...options, ...own, resourceLimits: { ...limits, ...own.resourceLimits } };
+  return { ...options, ...own, env: withCompileCache(own.env), resourceLimits: { ...limits, ...own.resourceLimits } };
 }
 
 /** The exceptions to the size in `heapLimits`. */
