@@ -52,7 +52,7 @@ describe("Supervisor.start", () => {
     };
     process.on("worker", onWorker);
     try {
-      const error = await raftError(Supervisor.start({ machine }));
+      const error = await raftError(Supervisor.start({ machine, reuseThreads: false }));
       expect(error.code).toBe("ERR_MACHINE_MODULE");
       expect(error.message).toContain(quote);
       expect(readdirSync(parent).filter((name) => name.includes("flotilla"))).toEqual([]);

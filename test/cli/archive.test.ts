@@ -46,7 +46,10 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-const inRoot = () => ({ cwd: root, env: { ...process.env, TMPDIR: join(root, "tmp") } });
+const inRoot = () => ({
+  cwd: root,
+  env: { ...process.env, TMPDIR: join(root, "tmp"), NODE_DISABLE_COMPILE_CACHE: "1" },
+});
 
 async function flotilla(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   try {

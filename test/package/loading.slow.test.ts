@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdtemp, readdir, readFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -14,6 +14,8 @@ interface Loaded {
   /** flotilla's modules in these files, by their paths below `src`. */
   readonly modules: readonly string[];
   readonly packages: readonly string[];
+  /** The URLs of all scripts, including those of Node.js. */
+  readonly urls: readonly string[];
 }
 
 let project: Project;
@@ -44,6 +46,7 @@ async function loadedIn(coverage: string): Promise<Loaded> {
     files: own.length,
     modules: [...bundled, ...paths.filter((path) => !bundled.includes(path))],
     packages: [...new Set(packages)].filter((name) => name !== "flotilla"),
+    urls,
   };
 }
 
@@ -71,6 +74,8 @@ const LARGE_PACKAGES = [
   "yaml",
 ];
 const FOR_OBJECTS = ["acorn", "croner"];
+/** The parts of the objects that only a call of `open` or `replicate` loads. */
+const OBJECTS = ["api", "classes", "executor", "runner", "store"].map((folder) => `services/object/${folder}/`);
 const TOOLS = ["cli/", "services/dashboard/", "tools/bench/", "tools/lab/", "tools/page/", "tools/testing/"];
 const NOT_IN_THREADS = [...TOOLS, "services/etcd/", "services/hosts/", "cluster/client/client"];
 const PEER = "actors/peer/peer";
@@ -81,7 +86,7 @@ function threadsOf(threads: readonly Loaded[], start: string): Loaded[] {
 }
 
 test.each([
-  ["flotilla", 15, [...TOOLS, "services/etcd/", "services/hosts/", "actors/peer/", "raft/raft"]],
+  ["flotilla", 12, [...TOOLS, ...OBJECTS, "services/etcd/", "services/hosts/", "actors/peer/", "raft/raft"]],
   ["flotilla/raft", 3, [...TOOLS, "actors/", "machine/", "storage/", "home"]],
   ["flotilla/etcd", 16, [...TOOLS, "services/object/", "services/hosts/host", "actors/peer/"]],
   ["flotilla/hosts", 16, [...TOOLS, "services/object/", "services/etcd/member/", "actors/peer/"]],
@@ -94,9 +99,8 @@ test.each([
   const { threads } = await run(`import "${name}";`);
   expect(threads).toHaveLength(1);
   for (const thread of threads) {
-    const packages = name === "flotilla" ? FOR_OBJECTS : [];
-    expectLean(thread, maxFiles, unwanted, packages);
-    expect(thread.packages).toHaveLength(packages.length);
+    expectLean(thread, maxFiles, unwanted);
+    expect(thread.packages).toEqual([]);
   }
 });
 
@@ -174,6 +178,24 @@ test.each([
     expectLean(supervisor, 8, [...others, "actors/peer/", "raft/raft", "machine/codec"]);
     expect(supervisor.packages).toEqual([]);
   }
+  const urls = threads.flatMap((thread) => thread.urls);
+  expect(urls).toContain("node:worker_threads");
+  expect(urls.filter((url) => url.includes("undici"))).toEqual([]);
+  expect(urls.filter((url) => /\/lmdb\/(dist\/)?[^/]+$/.test(url))).toHaveLength(1);
+});
+
+test.each([
+  ["with a global `document`", "", `globalThis.document = { baseURI: "http://localhost/" };`],
+  ["without lmdb's CommonJS build", "node_modules/lmdb/dist/index.cjs", ""],
+])("a store opens %s", async (_, pruned, prelude) => {
+  await using own = await makeProject("app", ["lmdb"]);
+  if (pruned) await rm(join(own.folder, pruned));
+  const program = `${prelude}
+    const { loadLmdb } = await import("./node_modules/flotilla/dist/storage/lmdb/load-lmdb.js");
+    await (await loadLmdb()).open("store", {}).close();`;
+  await own.write("app.js", program);
+  await promisify(execFile)(process.execPath, ["app.js"], { cwd: own.folder });
+  expect(await readdir(join(own.folder, "store"))).toContain("data.mdb");
 });
 
 test("a machine with `state` loads the encoding of objects, and nothing else of them", async () => {
@@ -203,7 +225,7 @@ test("a state machine that imports flotilla shares its peer's modules", async ()
   const peers = threadsOf(threads, PEER);
   expect(peers).toHaveLength(1);
   for (const peer of peers) {
-    expectLean(peer, 22, [...TOOLS, "services/etcd/", "services/hosts/"], FOR_OBJECTS);
+    expectLean(peer, 17, [...TOOLS, ...OBJECTS, "services/etcd/", "services/hosts/"]);
     expect(new Set(peer.modules).size).toBe(peer.modules.length);
   }
 });
@@ -218,7 +240,7 @@ test("a peer that stores objects loads no executor", async () => {
   const peers = threadsOf(threads, PEER);
   expect(peers).toHaveLength(1);
   for (const peer of peers)
-    expectLean(peer, 14, [...NOT_IN_THREADS, "services/object/executor/", "services/object/runner/"]);
+    expectLean(peer, 15, [...NOT_IN_THREADS, "services/object/executor/", "services/object/runner/"]);
 });
 
 test("an archive in a folder loads no client for S3", async () => {

@@ -45,7 +45,11 @@ beforeAll(async () => {
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 function start(...args: string[]) {
-  const options = { cwd: root, env: { ...process.env, TMPDIR: join(root, "tmp") }, encoding: "latin1" } as const;
+  const options = {
+    cwd: root,
+    env: { ...process.env, TMPDIR: join(root, "tmp"), NODE_DISABLE_COMPILE_CACHE: "1" },
+    encoding: "latin1",
+  } as const;
   const output = { out: "", err: "" };
   const child = execFile(process.execPath, [command(), ...args], options, (_, out, err) =>
     Object.assign(output, { out, err }),

@@ -31,6 +31,7 @@ const fieldsOf = (directory: string, object: string) =>
 
 function setTemporaryFolder(path: string): void {
   vi.stubEnv("TMPDIR", path);
+  vi.stubEnv("NODE_DISABLE_COMPILE_CACHE", "1");
   onTestFinished(() => void vi.unstubAllEnvs());
 }
 

@@ -77,6 +77,7 @@ test.each(Object.entries(RUNS))(
     const left = [alive.path, named.path, given, join(folder, "flotilla-abcdef"), join(folder, "flotilla-ABCDEF")];
     expect(
       readdirSync(folder)
+        .filter((name) => !name.startsWith("node-compile-cache"))
         .map((name) => join(folder, name))
         .sort(),
     ).toEqual(left.sort());

@@ -34,6 +34,7 @@ async function startHeld(keys: number) {
   });
   const folder = temporaryFolder();
   vi.stubEnv("TMPDIR", folder);
+  vi.stubEnv("NODE_DISABLE_COMPILE_CACHE", "1");
   onTestFinished(async () => {
     vi.unstubAllEnvs();
     spy.mockRestore();

@@ -226,6 +226,7 @@ test("neither a failed import nor a stopped cluster leaves temporary files", asy
   const bad = await boltFile({ key: [putAt(2, "a", "x".repeat(2 << 20)), [keyAt(3), Buffer.of(10, 99)]], meta: [] });
   const [folder, directory] = [temporaryFolder(), temporaryFolder()];
   vi.stubEnv("TMPDIR", folder);
+  vi.stubEnv("NODE_DISABLE_COMPILE_CACHE", "1");
   onTestFinished(() => void vi.unstubAllEnvs());
   await expect(startEtcd({ snapshot: bad })).rejects.toThrow("damaged");
   await expect(startEtcd({ snapshot: bad, directory })).rejects.toThrow("damaged");
