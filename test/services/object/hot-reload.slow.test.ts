@@ -252,11 +252,11 @@ test("an open after the newest handle's stop does not revive the earlier ones", 
 });
 
 test("a handle forwards to another copy of flotilla, and throws the errors of its own", async () => {
+  const options = await inDirectory();
+  const first = await openAs("first", options);
   vi.resetModules();
   const copy = await import("../../../src/index.ts");
   expect(copy.RaftError).not.toBe(flotilla.RaftError);
-  const options = await inDirectory();
-  const first = await openAs("first", options);
   const next = first.events().next();
   await using second = await copy.open({ Account: evaluate("second", copy).Account }, options);
   const stub = first.Account.get("a", { idempotencyKey: "k" });
