@@ -124,21 +124,6 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(await readdir(join(packed, "examples"))).toEqual(await readdir(join(ROOT, "examples")));
   });
 
-  test("has every module that its code imports or locates, but not every module's path", async () => {
-    const files = await packedFiles();
-    const code = [...files].filter(([name]) => /^dist.*\.js$/.test(name));
-    const named = code.flatMap(([name, content]) => {
-      const matches = (pattern: RegExp) => [...String(content).matchAll(pattern)].map(([, path = ""]) => path);
-      return [
-        ...matches(/^(?:import|export) .*"(\.\.?\/.*\.js)";$/gm).map((path) => join(dirname(name), path)),
-        ...matches(/\bownModule\("(.*?)"\)/g).map((path) => join("dist", `${path}.js`)),
-      ];
-    });
-    expect(named).toContain(join("dist/services/etcd/machine.js"));
-    expect(named.filter((path) => !files.has(path))).toEqual([]);
-    expect(files.has(join("dist/actors/app/holds.js"))).toBe(false);
-  });
-
   test("has every file and folder that its pages link to", async () => {
     const files = await packedFiles();
     const names = [...files.keys()];
@@ -165,6 +150,21 @@ describe("the package", { timeout: LONG_MS }, () => {
     const files = await packedFiles();
     expect([...files.values()].reduce((bytes, content) => bytes + content.length, 0)).toBeLessThan(7_500_000);
     expect([...files].filter(([, content]) => content.includes("sourceMappingURL=")).map(([name]) => name)).toEqual([]);
+  });
+
+  test("has every module that its code imports or locates, but not every module's path", async () => {
+    const files = await packedFiles();
+    const code = [...files].filter(([name]) => /^dist.*\.js$/.test(name));
+    const named = code.flatMap(([name, content]) => {
+      const matches = (pattern: RegExp) => [...String(content).matchAll(pattern)].map(([, path = ""]) => path);
+      return [
+        ...matches(/^(?:import|export) .*"(\.\.?\/.*\.js)";$/gm).map((path) => join(dirname(name), path)),
+        ...matches(/\bownModule\("(.*?)"\)/g).map((path) => join("dist", `${path}.js`)),
+      ];
+    });
+    expect(named).toContain(join("dist/services/etcd/machine.js"));
+    expect(named.filter((path) => !files.has(path))).toEqual([]);
+    expect(files.has(join("dist/actors/app/holds.js"))).toBe(false);
   });
 
   test("has doc comments in its declarations, and only hints for bundlers in its JavaScript", async () => {
