@@ -1,5 +1,5 @@
 /*
- * The keys of the object store, format 17. The name of an object contains no NUL.
+ * The keys of the object store, format 18. The name of an object contains no NUL.
  *
  *     format                     1 after a snapshot of that format was imported; 2 from the first command of a later one on
  *     v/                         the version
