@@ -1,5 +1,6 @@
 import { append } from "../../../base/group.ts";
 import { DELETE, type Effect, type KeyedTimer, RENEW, TIMER, type Timer } from "../store/protocol.ts";
+import { isKeyless } from "../store/work/keyless-timers.ts";
 import { renewed } from "../store/work/renewal.ts";
 import { isFullPage } from "../store/work/timers.ts";
 import { timerName } from "./runner.ts";
@@ -28,6 +29,8 @@ export class DueTimers {
   readonly #added: DueTimer[] = [];
   /** By the name of a timer or an object: how many effects the batch had once it was last set, cancelled or deleted. */
   readonly #changedAt = new Map<string, number>();
+  /** The same by an object and a method, for when its keyless timers were last cancelled. */
+  readonly #cancelledAt = new Map<string, number>();
   /** By the name of a timer: how the batch has renewed it since it last set it. */
   readonly #renewals = new Map<string, Timer[]>();
   /**
@@ -72,7 +75,8 @@ export class DueTimers {
   }
 
   /** Whether the batch has neither replaced nor cancelled a timer, nor deleted its object. */
-  #isUnchanged({ timer: [object, key], setAt }: DueTimer): boolean {
+  #isUnchanged({ timer: [object, key, timer], setAt }: DueTimer): boolean {
+    if ((this.#cancelledAt.get(timerName(object, timer.method)) ?? 0) > setAt && isKeyless(key, timer)) return false;
     const changedAt = this.#changedAt;
     return (changedAt.get(object) ?? 0) <= setAt && (changedAt.get(timerName(object, key)) ?? 0) <= setAt;
   }
@@ -88,7 +92,8 @@ export class DueTimers {
       if (effect[0] === DELETE) this.#changedAt.set(effect[1], this.#followed);
       if (effect[0] === RENEW) this.#renew(timerName(effect[1], effect[2]), effect[3]);
       if (effect[0] !== TIMER) continue;
-      const [, object, key, timer] = effect;
+      const [, object, key, timer, , isByMethod] = effect;
+      if (isByMethod) this.#cancelledAt.set(timerName(object, key), this.#followed);
       this.#changedAt.set(timerName(object, key), this.#followed);
       this.#renewals.delete(timerName(object, key));
       if (timer === null || timer.due === null || timer.due >= this.#horizon) continue;

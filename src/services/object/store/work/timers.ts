@@ -19,6 +19,7 @@ import type { KeyedTimer, Task, TaskAction, Timer, TimerPage } from "../protocol
 import { splitKey } from "../records.ts";
 import { recordsSince } from "../version.ts";
 import type { Floors } from "./due-floors.ts";
+import { isKeyless, keylessPrefix } from "./keyless-timers.ts";
 import { hasFailedRun, renewed } from "./renewal.ts";
 import { keepsCondition } from "./work-filter.ts";
 
@@ -129,6 +130,16 @@ export class Timers {
   unschedule(object: string, key: string): void {
     const slot = readSlot(this.#state, object, key);
     if (!slot.stored?.[1].isCallback) this.replace(slot, null);
+  }
+
+  /** Cancels the single timers of a method that were set without a key. */
+  unscheduleKeyless(object: string, method: string): void {
+    const prefix = `${TIMER_PREFIX}${object}\0`;
+    for (const [storeKey, stored] of this.#state.entries({ prefix: prefix + keylessPrefix(method) })) {
+      beginStep();
+      const [key, timer] = [storeKey.slice(prefix.length), (stored as StoredTimer)[1]];
+      if (timer.method === method && isKeyless(key, timer)) this.set(object, key, null);
+    }
   }
 
   /** The slot for a callback: that of its task's key or, if that is in use, an unused one. */
