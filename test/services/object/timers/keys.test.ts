@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { enqueue, objectOf, type ScheduleOptions, schedule, unschedule } from "../../../../src/index.ts";
+import { deleteObject, enqueue, objectOf, type ScheduleOptions, schedule, unschedule } from "../../../../src/index.ts";
 import { TIMER } from "../../../../src/services/object/store/protocol.ts";
 import { listTimers } from "../../../../src/services/object/store/work/timers.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
@@ -117,5 +117,67 @@ describe("unschedule with the name of a method", () => {
     expect(keys()).toHaveLength(2);
     store.commit([[TIMER, "Order/a", "expire", null, true, true]]);
     expect(keys()).toEqual(["subscription.1.a"]);
+  });
+});
+
+describe("repeating timers under one default key", () => {
+  const DAILY = { every: DAY };
+  const REFUSED = { name: "TypeError", message: expect.stringMatching(/Order\.expire\(\).*key: 'expire'/) };
+
+  test.each<Step[]>([
+    [[{ cron: "0 8 * * *" }], [{ cron: "0 20 * * *" }]],
+    [[{ cron: "0 8 * * *" }], [{ cron: "0 8 * * *", timeZone: "Asia/Tokyo" }]],
+    [[DAILY], [{ every: HOUR, keepNext: false }]],
+    [[{ ...DAILY, at: 8 * HOUR }], [{ ...DAILY, at: new Date(20 * HOUR) }]],
+    [[{ ...DAILY, in: HOUR }], [DAILY]],
+    [[DAILY, "one"], "remind", [DAILY, "", "remind"], [DAILY, "other"]],
+  ])("one call may not set %j and %j", async (...steps) => {
+    await using app = await openInMemory({ Order });
+    await expect(app.Order.get("a").run(...steps)).rejects.toMatchObject(REFUSED);
+    await expect(app.Order.get("b").runOn("a", ...steps)).rejects.toMatchObject(REFUSED);
+    expect(await all(app.listTimers())).toEqual([]);
+  });
+
+  test.each<Step[]>([
+    [[DAILY, "last"]],
+    [
+      [{ ...DAILY, at: HOUR }, "last"],
+      [{ ...DAILY, at: new Date(HOUR) }, "last"],
+    ],
+    [[DAILY], "expire", [DAILY, "last"]],
+    [[DAILY], [{ ...DAILY, key: "expire" }, "last"]],
+  ])("one call may take the steps %j, %j", async (...steps) => {
+    await using app = await openInMemory({ Order }, { runTimers: false });
+    await Promise.all([app.Order.get("a").run([DAILY, "of an earlier call"]), app.Order.get("a").run(...steps)]);
+    expect(await all(app.listTimers())).toMatchObject([{ key: "expire", args: ["last"] }]);
+  });
+
+  test("a timer of the constructor, an undone method, a deleted object or another object does not count", async () => {
+    class Feed {
+      constructor() {
+        this.set(DAY);
+      }
+      set(every: number, throws = false): void {
+        schedule(this as Feed, "poll", { every });
+        if (throws) throw new Error("undone");
+      }
+      poll(): void {}
+      create(): void {
+        schedule(this as Feed, "poll", { in: DAY, key: "first" });
+      }
+      setUp(): void {
+        const [b, c] = [objectOf(Feed, "b"), objectOf(Feed, "c")];
+        b.create();
+        expect(() => b.set(2 * HOUR, true)).toThrow("undone");
+        b.set(HOUR);
+        c.set(2 * HOUR);
+        deleteObject(c);
+        schedule(c, "poll", { every: 3 * HOUR });
+      }
+    }
+    await using app = await openInMemory({ Feed }, QUIET);
+    await app.Feed.get("a").setUp();
+    const timers = await all(app.listTimers({ key: "poll" }));
+    expect(Object.fromEntries(timers.map(({ id, every }) => [id, every]))).toEqual({ b: HOUR, c: 3 * HOUR });
   });
 });
