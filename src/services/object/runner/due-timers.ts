@@ -1,5 +1,5 @@
 import { append } from "../../../base/group.ts";
-import { DELETE, type Effect, type KeyedTimer, RENEW, TIMER, type Timer } from "../store/protocol.ts";
+import { DELETE, type Effect, type KeyedTimer, RENEW, type RenewalCondition, TIMER, type Timer } from "../store/protocol.ts";
 import { isKeyless } from "../store/work/keyless-timers.ts";
 import { renewed } from "../store/work/renewal.ts";
 import { isFullPage } from "../store/work/timers.ts";
@@ -32,7 +32,7 @@ export class DueTimers {
   /** The same by an object and a method, for when its keyless timers were last cancelled. */
   readonly #cancelledAt = new Map<string, number>();
   /** By the name of a timer: how the batch has renewed it since it last set it. */
-  readonly #renewals = new Map<string, Timer[]>();
+  readonly #renewals = new Map<string, (readonly [Timer, RenewalCondition | undefined])[]>();
   /**
    * The first time at which a renewed timer is due if it starts anew. Only the store knows whether it does, so the timers
    * from then on wait for the next batch.
@@ -70,7 +70,8 @@ export class DueTimers {
     this.#follow();
     if (!this.#isUnchanged(due)) return undefined;
     const [object, key, first] = due.timer;
-    const timer = (this.#renewals.get(timerName(object, key)) ?? []).reduce<Timer | undefined>(renewed, first);
+    const renewals = this.#renewals.get(timerName(object, key)) ?? [];
+    const timer = renewals.reduce<Timer | undefined>((before, renewal) => renewed(before, ...renewal), first);
     return timer && [object, key, timer];
   }
 
@@ -81,8 +82,8 @@ export class DueTimers {
     return (changedAt.get(object) ?? 0) <= setAt && (changedAt.get(timerName(object, key)) ?? 0) <= setAt;
   }
 
-  #renew(name: string, timer: Timer): void {
-    append(this.#renewals, name, timer);
+  #renew(name: string, timer: Timer, condition: RenewalCondition | undefined): void {
+    append(this.#renewals, name, [timer, condition]);
     this.#end = Math.min(this.#end, timer.due as number);
   }
 
@@ -90,7 +91,7 @@ export class DueTimers {
     while (this.#followed < this.#effects.length) {
       const effect = this.#effects[this.#followed++] as Effect;
       if (effect[0] === DELETE) this.#changedAt.set(effect[1], this.#followed);
-      if (effect[0] === RENEW) this.#renew(timerName(effect[1], effect[2]), effect[3]);
+      if (effect[0] === RENEW) this.#renew(timerName(effect[1], effect[2]), effect[3], effect[5]);
       if (effect[0] !== TIMER) continue;
       const [, object, key, timer, , isByMethod] = effect;
       if (isByMethod) this.#cancelledAt.set(timerName(object, key), this.#followed);

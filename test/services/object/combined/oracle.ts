@@ -25,6 +25,8 @@ interface Timer {
   readonly at: number;
   readonly due: number;
   readonly failures: number;
+  /** Whether this occurrence has thrown. */
+  readonly isAttempted?: boolean;
 }
 
 /** What a call does when it commits, apart from storing objects. */
@@ -133,7 +135,7 @@ export class Oracle {
         this.#cancel((other) => other === timer);
         if (every === undefined) return;
         const at = firstAfter(skipMissed ? this.#now() : timer.at, timer.at, every);
-        this.#insert({ ...timer, at, due: at, failures: 0 });
+        this.#insert({ ...timer, at, due: at, failures: 0, isAttempted: false });
       });
       this.#call(timer.id, (cell) => cell.run(timer.label, timer.steps));
     });
@@ -146,17 +148,16 @@ export class Oracle {
     const backoff = failures < 10 ? 1_000 * 2 ** timer.failures : Number.POSITIVE_INFINITY;
     const delay = isAttempt ? backoff : Math.ceil(Math.min(60_000, Math.max(1_000, (now - timer.at) / 4)));
     this.#cancel((other) => other === timer);
-    this.#insert({ ...timer, failures, due: now + delay });
+    this.#insert({ ...timer, failures, due: now + delay, isAttempted: true });
   }
 
-  /** An equal interval without a start keeps the next time of the one that it replaces, and retries it if it has failed. */
+  /** An equal interval may keep the next time of the one that it replaces, and then retries it if it has failed. */
   #set(timer: Timer): void {
     const { id, when, label, steps } = timer;
     const before = this.timers.find(
       (other) => when.key !== undefined && other.id === id && other.when.key === when.key,
     );
-    const isRenewal = (when.in ?? when.at) === undefined && before?.when.every === when.every;
-    const renewed = before !== undefined && isRenewal ? { ...before, when, label, steps } : undefined;
+    const renewed = before !== undefined && keepsNext(before, timer, this.#now()) ? { ...before, when, label, steps } : undefined;
     if (renewed !== undefined && Number.isFinite(renewed.due)) {
       this.timers = this.timers.map((other) => (other === before ? renewed : other));
       return;
@@ -308,6 +309,14 @@ export class Oracle {
   };
 
   readonly #classes = RELEASES.map((_, release) => cellClass(release, this.#runtime));
+}
+
+function keepsNext(before: Timer, { when, at }: Timer, now: number): boolean {
+  const { every } = when;
+  if (every === undefined || every !== before.when.every) return false;
+  if (when.in !== undefined) return before.isAttempted === true || before.due > before.at;
+  const next = (start: number) => (start > now ? start : firstAfter(now, start, every));
+  return when.at === undefined || next(before.at) === next(at);
 }
 
 /** The first of `start`, `start + every` and so on that is later than `time`, which is not before `start`. */

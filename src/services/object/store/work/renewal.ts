@@ -1,12 +1,16 @@
-import type { Timer } from "../protocol.ts";
+import type { RenewalCondition, Timer } from "../protocol.ts";
 
 /**
  * The result of setting a repeating timer again: the definition of `wanted`, with the pending occurrence of `before`
  * and the failures of that occurrence. Undefined if `wanted` starts anew, since `before` is absent, has failed
- * permanently or has another schedule. The store applies this to logged commits, so its results must never change.
+ * permanently, has another schedule or does not meet the condition. The store applies this to logged commits, so its
+ * results must never change.
  */
-export function renewed(before: Timer | undefined, wanted: Timer): Timer | undefined {
+export function renewed(before: Timer | undefined, wanted: Timer, condition?: RenewalCondition): Timer | undefined {
   if (before?.due == null || !hasSameSchedule(before, wanted)) return undefined;
+  // A run that was postponed has no error, but is due later than it was scheduled.
+  if (condition === "attempted" && before.error === undefined && before.due <= Math.ceil(before.at)) return undefined;
+  if (typeof condition === "object" && !isSameSeries(before, wanted, condition.inPhaseAt)) return undefined;
   const { retry: _retry, ...kept } = before;
   return { ...kept, ...wanted, at: before.at, due: before.due };
 }
@@ -17,6 +21,16 @@ export function renewed(before: Timer | undefined, wanted: Timer): Timer | undef
  */
 export function hasFailedRun(before: Timer | undefined, wanted: Timer): boolean {
   return before?.due === null && Boolean(before.failures) && hasSameSchedule(before, wanted);
+}
+
+/**
+ * Whether two equal intervals have the same occurrences from `now` on: they are in phase, and neither begins after the next one.
+ * Sums of a fractional interval are rounded, so times that differ by less than a millisecond count as equal.
+ */
+function isSameSeries(before: Timer, { at, everyMs = 1 }: Timer, now: number): boolean {
+  const offset = before.at - at;
+  const isInPhase = Math.abs(offset - Math.round(offset / everyMs) * everyMs) < 1;
+  return isInPhase && Math.max(before.at, at) - everyMs < now + 1;
 }
 
 function hasSameSchedule(one: Timer, other: Timer): boolean {

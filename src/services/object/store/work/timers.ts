@@ -15,7 +15,7 @@ import {
   TIMERS,
   waitingPrefix,
 } from "../keys.ts";
-import type { KeyedTimer, Task, TaskAction, Timer, TimerPage } from "../protocol.ts";
+import type { KeyedTimer, RenewalCondition, Task, TaskAction, Timer, TimerPage } from "../protocol.ts";
 import { splitKey } from "../records.ts";
 import { recordsSince } from "../version.ts";
 import type { Floors } from "./due-floors.ts";
@@ -176,9 +176,9 @@ export class Timers {
   }
 
   /** Sets a repeating timer. One that keeps its next occurrence also keeps its place among those due at that time. */
-  renew(object: string, key: string, timer: Timer): void {
+  renew(object: string, key: string, timer: Timer, condition: RenewalCondition | undefined): void {
     const slot = this.#vacate(object, key);
-    const kept = renewed(slot.stored?.[1], timer);
+    const kept = renewed(slot.stored?.[1], timer, condition);
     if (slot.stored === undefined || kept === undefined) this.replace(slot, timer);
     else this.#state.put(slot.storeKey, storedOf(slot.stored[0], kept, sinceOf(slot.stored)));
   }
