@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { enqueue, eraseObject, schedule } from "../../../../src/index.ts";
+import { cancelTask, enqueue, eraseObject, objectOf, schedule } from "../../../../src/index.ts";
 import { originPrefix } from "../../../../src/services/object/store/keys.ts";
 import {
   COMMIT,
@@ -20,8 +20,26 @@ class Customer {
   plan(): void {
     schedule(this as Customer, "mail", { in: HOUR_MS });
   }
-  mail(): void {
-    enqueue("mail", 1);
+  mail(): string {
+    return enqueue("mail", 1);
+  }
+  close(...cancelled: string[]): void {
+    for (const key of cancelled) cancelTask("mail", key);
+    eraseObject(this);
+  }
+  closeLater(): void {
+    schedule(this as Customer, "close", { in: HOUR_MS });
+  }
+  /** @returns the ids of those that were refused. */
+  closeOthers(ids: string[]): string[] {
+    return ids.filter((id) => {
+      try {
+        eraseObject(objectOf(Customer, id));
+        return false;
+      } catch {
+        return true;
+      }
+    });
   }
   leave(): void {
     enqueue("refund", 1);
@@ -54,6 +72,43 @@ test("the tasks of a deleted object count until they have finished", async () =>
   await app.work("refund", () => {});
   await app.clock.idle();
   expect(await app.Customer.erase("a")).toBe(false);
+});
+
+test("eraseObject refuses the tasks of earlier calls, except those that its call has cancelled", async () => {
+  await using app = await openInMemory({ Customer });
+  const customer = app.Customer.get("a");
+  await customer.plan();
+  const refused = { ...REFUSED, message: expect.stringMatching(/^eraseObject: .*'mail'/) };
+  const [first, second] = await Promise.all([
+    customer.mail(),
+    customer.mail(),
+    expect(customer.close()).rejects.toMatchObject(refused),
+  ]);
+  await expect(customer.close(first, first)).rejects.toMatchObject(refused);
+  await expect(customer.close(second, "unknown")).rejects.toMatchObject(refused);
+  expect([await app.Customer.exists("a"), (await all(app.listTasks())).length]).toEqual([true, 2]);
+  await customer.close(first, second);
+  expect([await app.Customer.exists("a"), await all(app.listTasks())]).toEqual([false, []]);
+});
+
+test.each([true, false])("a method may catch the refusal of eraseObject (answers at once: %s)", async (atOnce) => {
+  await using app = await new MemoryCluster().openMany({ Customer }, { answersAtOnce: atOnce });
+  const ids = numbers(8).map(String);
+  for (const id of ids) await app.Customer.get(id).plan();
+  await app.Customer.get("5").mail();
+  expect(await app.Customer.get("office").closeOthers(ids)).toEqual(["5"]);
+  expect((await app.Customer.list()).ids).toEqual(["5"]);
+});
+
+test("a timer that erases its object is retried until the task of an earlier timer has ended", async () => {
+  await using app = await openInMemory({ Customer }, QUIET);
+  await app.Customer.get("a").plan();
+  await app.Customer.get("a").closeLater();
+  await app.clock.advance(HOUR_MS);
+  expect(await all(app.Customer.timers("a"))).toMatchObject([{ method: "close", code: "ERR_HAS_TASKS" }]);
+  await app.work("mail", () => {});
+  await app.clock.advance(HOUR_MS);
+  expect(await app.Customer.exists("a")).toBe(false);
 });
 
 test("it keeps its place among calls that are made together, and a repetition gets the first result", async () => {

@@ -1,8 +1,8 @@
 import { beginStep } from "../../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
-import { nameOf, QUEUE_MARK, queueIn, SINGLETON } from "../../common/object-names.ts";
+import { nameOf, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
 import { ORIGIN_INDEX, originPrefix, TIMER_PREFIX } from "../keys.ts";
-import { ORIGIN_FORMAT, type Task } from "../protocol.ts";
+import { ORIGIN_FORMAT, type OriginAnswer, type OriginQuery, type Task } from "../protocol.ts";
 import { splitKey } from "../records.ts";
 import { openedFormat } from "../version.ts";
 import { bytesOf, type StoredTimer } from "./timers.ts";
@@ -29,11 +29,10 @@ export function originKey(queue: string, key: string, task: Task): string | unde
   return `${originPrefix(nameOf(origin, originId))}${queue}\0${key}`;
 }
 
-/** See `OriginAnswer.queue`. */
-export function queueWithTaskOf(state: StateReader, object: string): string | null {
+/** See `OriginAnswer.tasks`. */
+export function tasksOf(state: StateReader, { object, limit }: OriginQuery): OriginAnswer["tasks"] {
   const prefix = originPrefix(object);
-  const [first] = state.entries({ prefix });
-  return first === undefined ? null : queueIn(first[0].slice(prefix.length, first[0].indexOf("\0", prefix.length)));
+  return Array.from(Iterator.from(state.entries({ prefix })).take(limit), ([key]) => splitKey(prefix, key));
 }
 
 export function isIndexingOrigins(state: StateReader): boolean {
