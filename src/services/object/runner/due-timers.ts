@@ -1,5 +1,13 @@
 import { append } from "../../../base/group.ts";
-import { DELETE, type Effect, type KeyedTimer, RENEW, type RenewalCondition, TIMER, type Timer } from "../store/protocol.ts";
+import {
+  DELETE,
+  type Effect,
+  type KeyedTimer,
+  RENEW,
+  type RenewalCondition,
+  TIMER,
+  type Timer,
+} from "../store/protocol.ts";
 import { isKeyless } from "../store/work/keyless-timers.ts";
 import { renewed } from "../store/work/renewal.ts";
 import { isFullPage } from "../store/work/timers.ts";

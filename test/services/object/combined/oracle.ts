@@ -157,7 +157,8 @@ export class Oracle {
     const before = this.timers.find(
       (other) => when.key !== undefined && other.id === id && other.when.key === when.key,
     );
-    const renewed = before !== undefined && keepsNext(before, timer, this.#now()) ? { ...before, when, label, steps } : undefined;
+    const renewed =
+      before !== undefined && keepsNext(before, timer, this.#now()) ? { ...before, when, label, steps } : undefined;
     if (renewed !== undefined && Number.isFinite(renewed.due)) {
       this.timers = this.timers.map((other) => (other === before ? renewed : other));
       return;

@@ -72,7 +72,7 @@ describe("unschedule with the name of a method", () => {
   });
 
   test("leaves the callback of a task", async () => {
-    await using app = await openInMemory({ Order }, { runTimers: false });
+    await using app = await new MemoryCluster().openMany({ Order }, { runTimers: false });
     await app.Order.get("a").send();
     await app.work("mail", () => "sent");
     await expect.poll(() => all(app.Order.timers("a"))).toHaveLength(1);
@@ -147,7 +147,7 @@ describe("repeating timers under one default key", () => {
     [[DAILY], "expire", [DAILY, "last"]],
     [[DAILY], [{ ...DAILY, key: "expire" }, "last"]],
   ])("one call may take the steps %j, %j", async (...steps) => {
-    await using app = await openInMemory({ Order }, { runTimers: false });
+    await using app = await new MemoryCluster().openMany({ Order }, { runTimers: false });
     await Promise.all([app.Order.get("a").run([DAILY, "of an earlier call"]), app.Order.get("a").run(...steps)]);
     expect(await all(app.listTimers())).toMatchObject([{ key: "expire", args: ["last"] }]);
   });

@@ -32,7 +32,8 @@ export function originKey(queue: string, key: string, task: Task): string | unde
 /** See `OriginAnswer.tasks`. */
 export function tasksOf(state: StateReader, { object, limit }: OriginQuery): OriginAnswer["tasks"] {
   const prefix = originPrefix(object);
-  return Array.from(Iterator.from(state.entries({ prefix })).take(limit), ([key]) => splitKey(prefix, key));
+  const entries = Iterator.from(state.entries({ prefix })).take(limit);
+  return Array.from(entries, ([key]) => splitKey("", key.slice(prefix.length)));
 }
 
 export function isIndexingOrigins(state: StateReader): boolean {
