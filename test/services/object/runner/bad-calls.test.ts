@@ -68,8 +68,8 @@ describe.each([
     // A dedicated thread has the real time.
     cluster.time += 3_600_000;
     await app.Item.get("other", PATIENT).add();
-    const first = async () => (await app.Item.timers(id).next()).value;
-    await expect.poll(first).toMatchObject({ method: "make", failures: 1 });
+    const timers = () => Array.fromAsync(app.Item.timers(id));
+    await expect.poll(timers).toMatchObject([{ method: "make", failures: 1 }]);
     expect(await app.Item.get(id, PATIENT).add()).toBe(2);
   });
 });
