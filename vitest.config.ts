@@ -9,7 +9,7 @@ import { chooseSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
 import { testFiles } from "./test/built/test-files.ts";
 
-/** The tests which show that threads can start from source, under vitest as under tsx. */
+/** The tests which show that threads can start from source. */
 const FROM_SOURCE = ["test/actors/supervisor.slow.test.ts", "test/cluster/threads/pool.slow.test.ts"];
 
 /** Test clusters keep their heartbeats by default. These tests inject faults, and must also pass if the clusters sleep. */

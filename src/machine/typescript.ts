@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { describeThrown } from "../base/errors/thrown.ts";
 import { appFlags } from "../base/system/app-flags.ts";
-import { isSource, ownModule } from "../home.ts";
+import { ownModule } from "../home.ts";
 
 // tsx loads a module of the user if that is TypeScript or the app runs under tsx. The choice does not depend on what
 // Node.js could load by itself, so a state machine means the same on each version of Node.js.
@@ -53,9 +53,9 @@ export function mayImportTypeScript(href: string, leftOut: readonly string[], th
 }
 
 function needsTsx(href: string, leftOut: readonly string[]): boolean {
-  // A thread that runs flotilla's source has a loader already, and Bun has its own.
-  if (isSource || process.versions["bun"] !== undefined) return false;
-  // The built-in machines are compiled.
+  // Bun has a loader of its own.
+  if (process.versions["bun"] !== undefined) return false;
+  // The built-in machines need no loader.
   if (href.startsWith(new URL(".", ownModule("home")).href)) return false;
   const isUnderTsx = [...leftOut, ...appFlags().preloads].some((flag) => /\btsx\b/.test(flag));
   return isUnderTsx || /\.[cm]?tsx?$/.test(new URL(withSource(href)).pathname);

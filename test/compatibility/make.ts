@@ -72,13 +72,13 @@ async function makeDirectory(name: string, kind: Kind): Promise<void> {
 async function makeRecords(): Promise<void> {
   const folder = join(temporary, "records");
   const recorder = fileURLToPath(new URL("recorder.ts", import.meta.url));
-  await run(process.execPath, ["--import", "tsx", recorder, checkout, folder]);
+  await run(process.execPath, [recorder, checkout, folder]);
   pack(folder, join(version, "recorded.tar.br"));
 }
 
 async function fill(options: WriterOptions): Promise<Written> {
   const writer = fileURLToPath(new URL("writer.ts", import.meta.url));
-  const child = spawn(process.execPath, ["--import", "tsx", writer, JSON.stringify(options)], {
+  const child = spawn(process.execPath, [writer, JSON.stringify(options)], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   const closed = new Promise<unknown>((resolve) => child.once("close", (code, signal) => resolve(signal ?? code)));

@@ -41,7 +41,7 @@ export class HostProcess {
   start(): void {
     const { dist, etcd, onNews, onFailed } = this.#options;
     const args = [this.#name, dist ? "dist" : "src", JSON.stringify(etcd)];
-    const child = fork(PROGRAM, args, { execArgv: ["--import", "tsx"], serialization: "advanced" });
+    const child = fork(PROGRAM, args, { execArgv: [], serialization: "advanced" });
     this.#child = child;
     this.#exited = new Promise<void>((resolve) => {
       child.once("exit", (code, signal) => {

@@ -95,9 +95,7 @@ export async function killedTools(options: KilledToolsOptions): Promise<Figures>
 
 function commandOf(dist: boolean): string[] {
   const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
-  return dist
-    ? [pathOf("../../dist/cli/main.js")]
-    : ["--import", import.meta.resolve("tsx"), pathOf("../../src/cli/main.ts")];
+  return dist ? [pathOf("../../dist/cli/main.js")] : [pathOf("../../src/cli/main.ts")];
 }
 
 function load<Module>(name: string, dist: boolean): Promise<Module> {

@@ -8,7 +8,6 @@ import { OWN_THREAD } from "../../machine/typescript.ts";
 import { delay } from "../../timers.ts";
 import { withCompileCache } from "./compile-cache.ts";
 import { isPausedInDebugger } from "./debugger.ts";
-import { asModule, loaderForThreads } from "./loader.ts";
 
 const POLL_MS = 100;
 
@@ -46,10 +45,7 @@ export function startPool<Task, Result>(
   flags: readonly string[] = appFlags().common,
 ): Pool<Task, Result> {
   checkHome();
-  const loader = loaderForThreads();
-  const { resourceLimits, ...options } = onlyWith(
-    loader === undefined ? flags : [...flags, "--import", asModule(loader).href],
-  );
+  const { resourceLimits, ...options } = onlyWith(flags);
   const pool = new Piscina<Task, Result>({
     filename: fileURLToPath(ownModule(module)),
     minThreads: threads,

@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { RaftError } from "../../base/errors/errors.ts";
 import { appFlags } from "../../base/system/app-flags.ts";
-import { isSource, ownModule } from "../../home.ts";
+import { ownModule } from "../../home.ts";
 
 /** Why a module needs the preloads, kept with `reuseThreads` so that no new thread must fail to find that out. */
 const learned = new Map<string, RaftError | undefined>();
@@ -9,8 +9,6 @@ const learned = new Map<string, RaftError | undefined>();
 /** The flags of a thread that runs these preloads of the app, after flotilla's own, which replaces the clocks. */
 export function flagsWithPreloads(preloads: readonly string[]): readonly string[] {
   const { common } = appFlags();
-  // The source needs tsx, which a thread registers only after its preloads.
-  if (isSource) return [...common, ...preloads];
   const url = ownModule("machine/first-preload");
   // Node.js runs every `--require` before any `--import`.
   const first = process.features.require_module ? ["--require", fileURLToPath(url)] : ["--import", url.href];

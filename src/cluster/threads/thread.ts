@@ -8,7 +8,6 @@ import { ownModule } from "../../home.ts";
 import { OWN_THREAD } from "../../machine/typescript.ts";
 import { withCompileCache } from "./compile-cache.ts";
 import { runInPool, type ThreadLease } from "./idle-threads.ts";
-import { asModule, loaderForThreads } from "./loader.ts";
 import { forwardOutput } from "./output.ts";
 
 /** The modules that run as threads, by their paths below `src`. */
@@ -37,8 +36,7 @@ class OwnWorker extends Worker {
 }
 
 /**
- * Starts a module as a thread. In the built package it runs the `.js` file. Under tsx and vitest it runs
- * the `.ts` file, after registering tsx.
+ * Starts a module as a thread.
  * @param flags the thread's Node flags. Default: those that apply to every thread, without the app's preloads.
  */
 export function spawnThread(
@@ -46,10 +44,7 @@ export function spawnThread(
   options: SpawnOptions,
   flags: readonly string[] = appFlags().common,
 ): Worker {
-  const url = ownModule(module);
-  const loader = loaderForThreads();
-  const program = loader === undefined ? url : asModule(`${loader} await import(${JSON.stringify(url.href)});`);
-  return forwardOutput(new OwnWorker(program, withLimits(module, options, flags)));
+  return forwardOutput(new OwnWorker(ownModule(module), withLimits(module, options, flags)));
 }
 
 export interface RunOptions extends Pick<WorkerOptions, "name" | "workerData" | "transferList"> {

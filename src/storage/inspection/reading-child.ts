@@ -5,10 +5,10 @@ import { removeTree } from "../../base/system/busy-files.ts";
 import { obstacleToFork } from "../../base/system/fork-obstacle.ts";
 import { enclose, onlyOwn } from "../../base/system/own-messages.ts";
 import { wasTerminated } from "../../base/system/platform.ts";
+import { checkHome, ownModule } from "../../home.ts";
 import { clearInterval, performance, setInterval } from "../../timers.ts";
 import { tellsOfShortage } from "../files/shortage.ts";
 import { HUNG_SECONDS, HungDisk } from "./hung-disk.ts";
-import { readingProgram } from "./reading-program.ts";
 import type { ReadingEvent, ReadingOptions, ReadingRequest, ReadingTask } from "./reading-task.ts";
 import { EMPTY_REPORT, type StoreReport } from "./store-report.ts";
 
@@ -174,13 +174,13 @@ function isEvent(message: unknown): boolean {
 function start(task: ReadingTask, output: ReadingOptions["output"]): ChildProcess {
   const obstacle = obstacleToFork();
   if (obstacle) throw new ReaderFailure(obstacle.code, `the store at ${task.path} cannot be read: ${obstacle.message}`);
-  const { module, execArgv } = readingProgram();
+  checkHome();
   // The child inherits none of this process's options, such as preloaded modules or the debugger's port. It
   // connects to nothing, and loading extra certificates can triple the time that Node takes to start.
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _certificates, ...env } = process.env;
   try {
-    const child = fork(module, {
-      execArgv,
+    const child = fork(ownModule("storage/inspection/reading-process"), {
+      execArgv: [],
       env,
       serialization: "advanced",
       stdio: ["ignore", typeof output === "function" ? "pipe" : (output ?? "ignore"), "pipe", "ipc"],

@@ -1,7 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SupervisorOptions } from "../../cluster/options/supervisor-options.ts";
-import { asModule, loaderForThreads } from "../../cluster/threads/loader.ts";
 import { isSource, ownModule } from "../../home.ts";
 import { performance } from "../../timers.ts";
 import { defineBench, type RunContext } from "./harness/bench.ts";
@@ -14,7 +13,7 @@ import { repeat } from "./harness/rounds.ts";
 /** How long a program may run before it is killed. */
 const MAX_PROGRAM_MS = 60_000;
 const NOTE =
-  "Times count from the start of Node until the program has the result of its first command. The stores in a used directory are verified first. When flotilla runs from its source, all threads compile TypeScript, so only figures of the built package are typical.";
+  "Times count from the start of Node until the program has the result of its first command. The stores in a used directory are verified first. When flotilla runs from its source, all threads strip its types, so only figures of the built package are typical.";
 
 export const start = defineBench({
   name: "start",
@@ -32,7 +31,7 @@ export const start = defineBench({
         return { new: await firstCommit(context, program), used: await firstCommit(context, program) };
       });
       for (const directory of ["new", "used"] as const) {
-        const parameters = { package: isSource ? "source, with tsx" : "built", directory, peers, durability };
+        const parameters = { package: isSource ? "source" : "built", directory, peers, durability };
         const samples = all.map((run) => run[directory]);
         context.report({ parameters, notes: [NOTE] }, samples);
       }
@@ -53,14 +52,12 @@ await supervisor.stop();
 
 /** Runs a program to completion, and measures the time until its first output. */
 async function firstCommit({ signal }: RunContext, program: string): Promise<Sample> {
-  const loader = loaderForThreads();
-  const args = loader === undefined ? [] : ["--import", asModule(loader).href];
   const from = performance.now();
   let committedMs: number | undefined;
   const onStdout = () => {
     committedMs ??= performance.now() - from;
   };
-  const output = await startProcess(process.execPath, [...args, program], { onStdout }).finish(signal, MAX_PROGRAM_MS);
+  const output = await startProcess(process.execPath, [program], { onStdout }).finish(signal, MAX_PROGRAM_MS);
   if (committedMs === undefined) throw new Error(`the program exited without committing: ${output}`);
   return { figures: { "first commit ms": committedMs } };
 }

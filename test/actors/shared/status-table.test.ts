@@ -171,8 +171,6 @@ test("a reader never sees a mixture of two reports, even if another thread write
   const source = new URL("../../../src/actors/shared/status-table.ts", import.meta.url).href;
   const boot = `
     import { workerData } from "node:worker_threads";
-    import { register } from ${JSON.stringify(import.meta.resolve("tsx/esm/api"))};
-    register();
     const { StatusTable } = await import(${JSON.stringify(source)});
     const { buffer, peers, reports } = workerData;
     const table = new StatusTable(buffer, peers);

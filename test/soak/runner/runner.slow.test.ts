@@ -116,7 +116,7 @@ describe("a turn", () => {
 });
 
 test("an option that npm has taken for itself is refused", () => {
-  const args = ["--import", "tsx", "test/soak/runner/main.ts", "--list"];
+  const args = ["test/soak/runner/main.ts", "--list"];
   const env = { ...process.env, npm_config_for: "2s" };
   const { status, stderr } = spawnSync(process.execPath, args, { cwd: ROOT, env, encoding: "utf8" });
   expect([status, stderr]).toEqual([2, expect.stringContaining("Put -- before the options")]);

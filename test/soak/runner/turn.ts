@@ -58,7 +58,7 @@ export async function playTurn(search: Search, seed: number, options: TurnOption
 function invocationOf(search: Search, seed: number, folder: string) {
   if (search.kind === "script") {
     const args = [search.file, ...search.args(seed).split(" ")];
-    return { command: `npx tsx ${args.join(" ")}`, args: ["--import", "tsx", ...args], env: {} };
+    return { command: `node ${args.join(" ")}`, args, env: {} };
   }
   const reporters = ["--reporter=verbose", "--reporter=json", `--outputFile.json=${join(folder, REPORT)}`];
   return {

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isSource, ownModule, resolvePackage } from "../../../home.ts";
+import { ownModule } from "../../../home.ts";
 import { encode } from "../../../services/etcd/proto/protobuf.ts";
 import { performance, timeoutSignal } from "../../../timers.ts";
 import { CannotRun, type RunContext } from "../harness/bench.ts";
@@ -54,7 +54,7 @@ export async function findFlotillaEtcd(): Promise<Rival> {
       "flotilla etcd: three members in one process, which the same client calls over gRPC as it calls etcd. flotilla has no sockets, and a simpler state machine.",
     async run(context, contest) {
       await using folder = await subfolder(context);
-      const main = [...(isSource ? ["--import", resolvePackage("tsx")] : []), fileURLToPath(ownModule("cli/main"))];
+      const main = fileURLToPath(ownModule("cli/main"));
       const flags = [
         "--peers",
         "3",
@@ -63,7 +63,7 @@ export async function findFlotillaEtcd(): Promise<Rival> {
         "--listen-client-urls",
         "http://127.0.0.1:0",
       ];
-      await using server = startProcess(process.execPath, [...main, "etcd", ...flags]);
+      await using server = startProcess(process.execPath, [main, "etcd", ...flags]);
       // It prints a line with its addresses once it has started.
       await server.ready(() => context.signal.aborted || server.output().includes("\n"));
       return await measureEtcd(context, contest, server.output().match(/http:\/\/[\d.]+:\d+/g) ?? [], [server]);

@@ -1,6 +1,5 @@
 import { execFile } from "node:child_process";
 import { isError } from "../../../base/errors/thrown.ts";
-import { asModule } from "../../../cluster/threads/loader.ts";
 import { resolvePackage } from "../../../home.ts";
 
 /** How Node.js begins its report: the file and the line's number. The code and a mark follow, except at the file's end. */
@@ -19,7 +18,7 @@ export async function placeOfSyntaxError(thrown: unknown, href: string): Promise
  * runs none of that code, because its first import exits.
  */
 function reportOfLinking(href: string): Promise<string> {
-  const program = [asModule("process.exit()").href, href].map((url) => `import ${JSON.stringify(url)};`).join("");
+  const program = ["data:text/javascript,process.exit()", href].map((url) => `import ${JSON.stringify(url)};`).join("");
   const args = ["--import", resolvePackage("tsx"), "--input-type=module", "--eval", program];
   return new Promise<string>((resolve) => {
     execFile(process.execPath, args, { timeout: TIMEOUT_MS }, (_error, _stdout, stderr) => resolve(stderr));
