@@ -11,16 +11,14 @@ import { pauseCommand } from "./command-clock.ts";
 // that a module sees while it loads. Each thread would then run esbuild for each file, at each start. It must have real random
 // numbers too: it draws some when it misses its cache, so a seed would give another run the second time.
 
-type LoadHook = (...args: unknown[]) => unknown;
 type CommonJsModule = { _compile(...args: unknown[]): unknown };
 type Handler = (module: CommonJsModule, file: string) => unknown;
 
 /** The handlers for CommonJS that tsx replaces. That of `.js` also gets unknown extensions, such as `.cts`. */
 const EXTENSIONS = [".js", ".jsx", ".mjs", ".ts", ".tsx"] as const;
 
-/** The parts of `node:module` in which tsx installs itself. */
+/** The part of `node:module` in which tsx installs itself for CommonJS. */
 const node = Module as unknown as {
-  registerHooks: (hooks: { load: LoadHook }) => unknown;
   readonly _extensions: Record<(typeof EXTENSIONS)[number], Handler>;
 };
 
@@ -34,7 +32,7 @@ let loader: { readonly hooks: readonly (() => unknown)[]; users: number } | unde
  */
 export function registerTsx(): () => Promise<void> {
   loader ??= {
-    hooks: [registerModulesWithRealClock(), registerOverAppHandlers(), ...EXTENSIONS.map(compileWithRealClock)],
+    hooks: [registerModules(), loadWithRealClock(), registerOverAppHandlers(), ...EXTENSIONS.map(compileWithRealClock)],
     users: 0,
   };
   const current = loader;
@@ -44,17 +42,6 @@ export function registerTsx(): () => Promise<void> {
     loader = undefined;
     await Promise.all(current.hooks.toReversed().map((unregister) => unregister()));
   };
-}
-
-/** tsx decides whether its hooks run in this thread. Otherwise they run in one whose clock is real. */
-function registerModulesWithRealClock(): () => unknown {
-  const { registerHooks } = node;
-  node.registerHooks = (hooks) => registerHooks({ ...hooks, load: withRealClock(hooks.load) });
-  try {
-    return registerModules();
-  } finally {
-    node.registerHooks = registerHooks;
-  }
 }
 
 /** tsx deletes its handlers for CommonJS when it is removed, even those that have replaced the app's. This restores them. */
@@ -79,15 +66,19 @@ function useRealClock(): () => void {
   };
 }
 
-function withRealClock(load: LoadHook): LoadHook {
-  return (...args) => {
-    const resume = useRealClock();
-    try {
-      return load(...args);
-    } finally {
-      resume();
-    }
-  };
+/** The hook that is registered last runs first, so this one encloses tsx's. */
+function loadWithRealClock(): () => void {
+  const hooks = Module.registerHooks({
+    load(url, context, next) {
+      const resume = useRealClock();
+      try {
+        return next(url, context);
+      } finally {
+        resume();
+      }
+    },
+  });
+  return () => hooks.deregister();
 }
 
 /** tsx's handler also runs the module, by calling `_compile`. The real clock must end there. */

@@ -1,7 +1,6 @@
 import Module, { createRequire, type ResolveFnOutput, type ResolveHookContext } from "node:module";
 import { isObject } from "../../../base/is-object.ts";
 import { withLoader } from "../../../machine/typescript.ts";
-import { hosts } from "../../testing/globals/host.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import type { SolutionFile } from "./failure.ts";
 import type { ServiceClasses } from "./kv/servers.ts";
@@ -45,15 +44,13 @@ function isClass(value: unknown): boolean {
 }
 
 async function loadModule(href: string, sandbox: Sandbox, file: SolutionFile, actor?: Actor): Promise<Exports> {
-  const isFirst = !known.has(href);
   const load = async (): Promise<Exports> => {
     if (loads === 0) hookResolution();
-    if (isFirst) keepLoadersOutside();
     for (const path of Object.keys(cache)) if (!path.includes("node_modules")) delete cache[path];
     const url = `${href}?lab-run=${++loads}`;
     return sandbox.load(() => import(/* @vite-ignore */ url), file, actor);
   };
-  const loading = isFirst ? withLoader(href, [], load) : load();
+  const loading = known.has(href) ? load() : withLoader(href, [], load);
   known.add(href);
   return loading.catch(async (thrown: unknown) => {
     throw new Error(await explain(href, thrown));
@@ -75,14 +72,6 @@ function hookResolution(): void {
   Module.registerHooks({
     resolve: (name, context, next) => withRun(name, context, moduleHook.onResolve(next(name, context))),
   });
-}
-
-/**
- * Runs the synchronous loaders that are registered so far outside the sandbox. tsx draws random numbers when it misses its cache,
- * which would otherwise count as the solution's, and make two runs with one seed differ.
- */
-function keepLoadersOutside(): void {
-  Module.registerHooks({ load: (url, context, next) => hosts.run(undefined, () => next(url, context)) });
 }
 
 /** The loader's error, with its place and advice. */
