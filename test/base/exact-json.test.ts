@@ -31,3 +31,7 @@ test("the extent of a value ignores the brackets and quotes in its strings", asy
   });
   await fc.assert(property, SEEDED);
 });
+
+test("of a name that appears twice, the last value counts, with its own digits", () => {
+  expect(parseExactJson('{"a":9007199254740992,"a":9007199254740993}', BigInt)).toEqual({ a: 9007199254740993n });
+});

@@ -1,19 +1,19 @@
-import { parse } from "lossless-json";
-
 /** The start of a number with 16 digits or an exponent, or of -0. A match inside a string only costs time. */
 const DELICATE_NUMBER = /(?:^|[:,[])\s*(?:-?\d{16}|-?[\d.]+e|-0)/i;
 
 /**
  * Like `JSON.parse`, but a number that a double may not hold is whatever `parseNumber` makes of its text.
  *
- * Only a text with such a number goes to lossless-json, which builds a string character by character: that takes up to
- * 25 times as long, and 31 bytes for each character until the string is copied.
+ * Only a text with such a number gets a reviver, which makes the parser several times slower.
  * @param text must not be nested deeper than the stack allows; see {@link extentOf}.
  * @param parseNumber must agree with `Number` for every other number.
- * @throws SyntaxError if the text is not JSON, or has both such a number and a name with two different values.
+ * @throws SyntaxError if the text is not JSON.
  */
 export function parseExactJson(text: string, parseNumber: (text: string) => number | bigint): unknown {
-  return DELICATE_NUMBER.test(text) ? structuredClone(parse(text, null, parseNumber)) : JSON.parse(text);
+  if (!DELICATE_NUMBER.test(text)) return JSON.parse(text);
+  return JSON.parse(text, (_name, value: unknown, context?: { source: string }) =>
+    typeof value === "number" ? parseNumber(context?.source as string) : value,
+  );
 }
 
 /**

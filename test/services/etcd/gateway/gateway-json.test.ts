@@ -77,7 +77,7 @@ describe("requests in JSON", () => {
     ["an array for the request", "RangeRequest", "[]", /"RangeRequest" must be an object, got an array/],
     ["an object for a list", "TxnRequest", '{"success":{}}', /"success" must be an array, got an object/],
     ["a string for a boolean", "RangeRequest", '{"keys_only":"true"}', /must be true or false, got "true"/],
-    ["a huge number that was cut off", "RangeRequest", `{"limit":${"9".repeat(MANY)}.`, /Invalid number/],
+    ["a huge number that was cut off", "RangeRequest", `{"limit":${"9".repeat(MANY)}.`, /JSON/],
   ])("are refused with a short text for %s", (_, type, text, message) => {
     expect(() => fromJson(type, text)).toThrow(message);
     expect(() => fromJson(type, text)).toThrow(/^.{1,300}$/);
