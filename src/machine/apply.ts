@@ -1,4 +1,3 @@
-import { types } from "node:util";
 import { type ErrorTag, errorTagOf, tagged } from "../base/errors/error-data.ts";
 import { RaftError } from "../base/errors/errors.ts";
 import { isObject } from "../base/is-object.ts";
@@ -41,7 +40,7 @@ export function applyCommand(
     const result = machine.apply(command, context);
     return isObject(result) ? unlessPromise(result, "apply") : { result, threw: undefined };
   } catch (error) {
-    if (types.isNativeError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message, errorTagOf(error));
+    if (Error.isError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message, errorTagOf(error));
     onThrow?.(error, context.index);
     return { result: undefined, threw: toThrown(error) };
   } finally {

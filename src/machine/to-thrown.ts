@@ -1,4 +1,4 @@
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 import { unlessThrown } from "../base/errors/thrown.ts";
 import { isObject } from "../base/is-object.ts";
 import { MAX_TEXT_LENGTH, type Thrown, withLazyStack } from "./applied.ts";
@@ -15,7 +15,7 @@ const NOT_FIELDS = ["name", "message", "stack"];
 export function toThrown(error: unknown): Thrown {
   try {
     const fields = fieldsOf(error);
-    if (!(error instanceof Error || types.isNativeError(error)))
+    if (!(error instanceof Error || Error.isError(error)))
       return { name: "Error", message: inspect(error).slice(0, MAX_TEXT_LENGTH), ...fields };
     const name = String(error.name);
     const message = String(error.message).slice(0, MAX_TEXT_LENGTH);

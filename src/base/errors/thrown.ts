@@ -1,4 +1,4 @@
-import { inspect, types } from "node:util";
+import { inspect } from "node:util";
 
 // Reads what the user's code has thrown. That may be any value, such as a revoked proxy or an error whose getters throw,
 // so even `instanceof` and `String` can fail on it. Nothing here throws, and every result is bounded.
@@ -46,7 +46,7 @@ export function isInstance<Instance>(thrown: unknown, Class: new (...values: nev
 
 /** Whether it is an error, also one of another realm. */
 export function isError(thrown: unknown): thrown is Error {
-  return types.isNativeError(thrown) || isInstance(thrown, Error);
+  return Error.isError(thrown) || isInstance(thrown, Error);
 }
 
 /** A string as it is, and any other value as `console.log` prints it; an error with its stack. */

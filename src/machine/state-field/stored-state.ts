@@ -1,4 +1,3 @@
-import { types } from "node:util";
 import { parseClasses } from "../../encoding/classes/static-classes.ts";
 import { Classes } from "../../encoding/values/classes.ts";
 import { deserializeExactly, serializeExactly } from "../../encoding/values/exact-copy.ts";
@@ -93,7 +92,7 @@ function withAdvice(apply: SimpleStateMachine["apply"]): SimpleStateMachine["app
     try {
       return apply(...args);
     } catch (error) {
-      if (types.isNativeError(error) && FROZEN.test(error.message) && !error.message.endsWith(ONLY_STATE)) {
+      if (Error.isError(error) && FROZEN.test(error.message) && !error.message.endsWith(ONLY_STATE)) {
         error.message += `. The machine's other fields are frozen: ${ONLY_STATE}`;
       }
       throw error;

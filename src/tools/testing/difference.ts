@@ -66,7 +66,7 @@ function search(expected: unknown, actual: unknown, path: string, read: Read): D
   if (!isObject(expected) || !isObject(actual) || kindOf(expected) !== kindOf(actual)) return whole;
   if (types.isUint8Array(expected)) return equalBytes(expected, actual as Uint8Array) ? undefined : whole;
   if (types.isDate(expected)) return Object.is(expected.getTime(), (actual as Date).getTime()) ? undefined : whole;
-  if (types.isNativeError(expected)) return expected.message === (actual as Error).message ? undefined : whole;
+  if (Error.isError(expected)) return expected.message === (actual as Error).message ? undefined : whole;
   if (types.isMap(expected) || types.isSet(expected)) {
     return search(inOrder(expected), inOrder(actual as Iterable<unknown>), path, read) && whole;
   }

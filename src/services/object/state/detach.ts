@@ -21,7 +21,7 @@ export interface Holder {
 export function detach(thrown: unknown, state: Holder, classes: Classes): { thrown: unknown; isComplete: boolean } {
   let objects: ReturnType<Holder["objects"]> | undefined;
   const isState = (value: object) => {
-    if (types.isNativeError(value)) return false;
+    if (Error.isError(value)) return false;
     objects ??= state.objects();
     return value === state.instance || objects.has(value);
   };
@@ -71,7 +71,7 @@ export function* objectsIn(holder: object): Iterable<object> {
   if (types.isSet(holder)) yield* [...Set.prototype.values.call(holder)].filter(isObject);
   for (const key of Reflect.ownKeys(holder)) {
     // Reading a stack formats it, which takes longer than the rest of a call.
-    if (key === "stack" && types.isNativeError(holder)) continue;
+    if (key === "stack" && Error.isError(holder)) continue;
     const value: unknown = Object.getOwnPropertyDescriptor(holder, key)?.value;
     if (isObject(value)) yield value;
   }

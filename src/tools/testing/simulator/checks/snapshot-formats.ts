@@ -107,7 +107,7 @@ function readMessagePack(bytes: Buffer): unknown {
 function toPlain(value: unknown, parents: readonly unknown[]): unknown {
   if (!isObject(value)) return value;
   if (parents.includes(value)) return "[Circular]";
-  if (types.isNativeError(value)) return String(value);
+  if (Error.isError(value)) return String(value);
   const convert = (inner: unknown) => toPlain(inner, [...parents, value]);
   if (Array.isArray(value) || types.isMap(value) || types.isSet(value))
     return Array.from<unknown, unknown>(value, convert);

@@ -1,4 +1,3 @@
-import { types } from "node:util";
 import { headlineOf, isInstance } from "../../../../base/errors/thrown.ts";
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { Method } from "../../../../cluster/threads/machine-calls.ts";
@@ -110,6 +109,6 @@ function attempt(what: string, index: number, method: Method | undefined, call: 
 
 /** The frames of an error's stack down to the machine's method. Those below it are the simulator's. */
 function ownFramesOf(error: unknown): string[] {
-  const frames = (types.isNativeError(error) && String(error.stack).match(/^ +at .*/gm)) || [];
+  const frames = (Error.isError(error) && String(error.stack).match(/^ +at .*/gm)) || [];
   return frames.slice(0, frames.findIndex((frame) => /\b(restore|migrate|opened) \(/.test(frame)) + 1);
 }
