@@ -1,10 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { inject } from "vitest";
-import { awaitBuild } from "./on-demand.ts";
 
 /**
- * The file that a module has in the build of this run, for `node` to run without a loader. If the run has put off its
- * build, the first call blocks until that is made.
+ * The file that a module has in the build of this run, for `node` to run without a loader.
  * @param path relative to the repository, such as `examples/counter.ts`. It must be part of `tsconfig.json` here.
  */
 export function compiled(path: string): string {
@@ -17,7 +15,5 @@ export function published(path: string): string {
 }
 
 function fileIn(build: "built" | "published", path: string): string {
-  const deferred = inject("deferredBuild");
-  if (deferred !== undefined) awaitBuild(deferred);
   return fileURLToPath(new URL(path.replace(/\.ts$/, ".js"), inject(build)));
 }

@@ -4,16 +4,11 @@ import { dirname, join, posix, sep } from "node:path";
 /** An import or re-export of a module's values. It captures the specifier, if that is relative. */
 const IMPORT = /^(?:import|export) (?!type )(?:[^;"]* from )?"(\.[^"]*\.ts)"/gm;
 
-/** The paths of test files have forward slashes also on Windows, since in a glob a backslash is an escape. */
-export function withSlashes(path: string): string {
-  return path.replaceAll(sep, "/");
-}
-
-/** All test files. @returns paths relative to `root`. */
+/** All test files. @returns paths relative to `root`, with forward slashes, since in a glob a backslash is an escape. */
 export function testFiles(root: string): string[] {
   return readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".test.ts"))
-    .map((name) => `test/${withSlashes(name)}`);
+    .map((name) => `test/${name.replaceAll(sep, "/")}`);
 }
 
 /** @param names for each folder in `test`, the names of files without `.test.ts`, separated by white space. */
