@@ -3,7 +3,7 @@ import { COUNT, option, someOf } from "../src/tools/bench/harness/options.ts";
 import { integer } from "../src/tools/text/parsers.ts";
 import { fill, type Row, rowsOf } from "./etcd-large/rows.ts";
 import { Server } from "./etcd-large/server.ts";
-import { checkDist } from "./helpers/checkouts.mjs";
+import { buildOf } from "./helpers/checkouts.mjs";
 import { PACKAGE } from "./helpers/measured.mjs";
 import { compareWithFirst, folderOption, ROUNDS, runScript } from "./helpers/script.ts";
 import { startEach } from "./helpers/subject.ts";
@@ -24,7 +24,7 @@ await runScript({
     limit: option(integer(1, 1e6), "the seconds after which a run is abandoned", "60"),
   },
   async run(context, { keys, rows, checkout, before, runs, limit }) {
-    for (const other of [checkout, before]) if (other !== undefined) await checkDist(other);
+    for (const other of [checkout, before]) if (other !== undefined) await buildOf(other);
     const checkouts = Object.entries({ flotilla: checkout ?? PACKAGE, etcd: undefined, ...(before && { before }) });
     await using servers = await startEach(checkouts, ([name, path]) => Server.create(name, path, context.folder));
     const filled: Server[] = [];

@@ -1,10 +1,9 @@
 // `npm run bench`: runs benchmarks of `flotilla bench`, or another script in `bench`.
 import { readdirSync } from "node:fs";
 import { join, parse } from "node:path";
-import { fileURLToPath } from "node:url";
-import { importBuilt, PACKAGE } from "../bench/helpers/measured.mjs";
+import { pathToFileURL } from "node:url";
+import { importBuilt } from "../bench/helpers/measured.mjs";
 import { ROOT } from "./builds/inputs.mjs";
-import { launch, launchFlotilla } from "./launch.mjs";
 
 const DEFAULT = ["throughput", "--quick"];
 
@@ -12,7 +11,7 @@ const { BENCHES } = await importBuilt("tools/bench/benches");
 const isShipped = (name) => name === "machine" || BENCHES.some((bench) => bench.name === name);
 const scripts = readdirSync(join(ROOT, "bench"))
   .map((file) => parse(file))
-  .filter(({ name, ext }) => [".ts", ".mjs"].includes(ext) && !isShipped(name));
+  .filter(({ name, ext }) => ext === ".ts" && !isShipped(name));
 
 const HELP = `npm run bench -- [name] [options]
 
@@ -22,20 +21,16 @@ The other scripts: ${scripts.map(({ name }) => name).join(", ")}
 
 bench/README.md describes them. For the options of one, run: npm run bench -- throughput --help`;
 
-function runScript({ base, ext }, args) {
-  const path = join(ROOT, "bench", base);
-  if (ext === ".mjs") return launch(path, args);
-  // tsx starts a new process, which chooses its build again.
-  return launch(fileURLToPath(import.meta.resolve("tsx/cli")), [
-    path,
-    ...args,
-    ...(PACKAGE === ROOT ? ["--dist"] : []),
-  ]);
+// Both run in this process, so that signals, streams and the exit code need no forwarding.
+function runScript({ base }, args) {
+  process.argv = [process.execPath, join(ROOT, "bench", base), ...args];
+  return import(pathToFileURL(process.argv[1]));
 }
 
 function runShipped(args) {
   const hasChosen = args.some((arg) => isShipped(arg) || /^--(from|machine|commands)\b/.test(arg));
-  return launchFlotilla(PACKAGE, ["bench", ...(hasChosen ? [] : DEFAULT), ...args]);
+  process.argv = [process.execPath, "flotilla", "bench", ...(hasChosen ? [] : DEFAULT), ...args];
+  return importBuilt("cli/main");
 }
 
 const args = process.argv.slice(2);

@@ -10,12 +10,13 @@ import { join } from "node:path";
 const COMPLETE = "complete";
 
 /**
- * Finds the build of the current inputs or a new folder for it. Removes the builds of other inputs, and abandoned ones,
- * unless a process uses them.
- * @param hashInputs is called again after a build, which is reused only if its inputs did not change meanwhile.
+ * Finds or makes the build of the current inputs. Removes the builds of other inputs, and abandoned ones, unless a process
+ * uses them.
+ * @param hashInputs is called again after a build, which is repeated if its inputs have changed meanwhile.
  * @param hashOutput if given, a build is reused only while this hash of its folder stays the same.
+ * @returns the build's folder, which stays at least until this process ends.
  */
-export function reserveBuild(cache, hashInputs, build, hashOutput = () => "") {
+export async function ensureBuild(cache, hashInputs, build, hashOutput = () => "") {
   const hash = hashInputs();
   // A file manager may have left files such as .DS_Store.
   const names = namesIn(cache).filter((name) => pidOf(name) > 0);
@@ -23,24 +24,14 @@ export function reserveBuild(cache, hashInputs, build, hashOutput = () => "") {
   const current = names.filter((name) => name.startsWith(`${hash}-`) && !isAbandoned(name));
   for (const name of names) if (!current.includes(name)) retire(cache, name);
   const found = current.find((name) => claim(join(cache, name), hashOutput));
-  if (found !== undefined) return { folder: join(cache, found) };
+  if (found !== undefined) return join(cache, found);
 
   const folder = join(cache, `${hash}-${process.pid}-${randomUUID().slice(0, 8)}`);
   mkdirSync(folder, { recursive: true });
-  const make = async () => {
-    await build(folder);
-    if (hashInputs() === hash) writeFileSync(join(folder, COMPLETE), hashOutput(folder));
-  };
-  return { folder, make };
-}
-
-/** Like {@link reserveBuild}, but builds at once, and again if an input changed meanwhile. @returns the folder. */
-export async function ensureBuild(cache, hashInputs, build, hashOutput) {
-  while (true) {
-    const { folder, make } = reserveBuild(cache, hashInputs, build, hashOutput);
-    if (make === undefined) return folder;
-    await make();
-  }
+  await build(folder);
+  if (hashInputs() !== hash) return ensureBuild(cache, hashInputs, build, hashOutput);
+  writeFileSync(join(folder, COMPLETE), hashOutput(folder));
+  return folder;
 }
 
 /** Marks a build as used by this process. @returns whether it is complete. */

@@ -1,10 +1,10 @@
-// `dist` is a copy of the full build, which is made in the cache. So overlapping and killed builds cannot mix their
+// `dist` is a copy of the build, which is made in the cache. So overlapping and killed builds cannot mix their
 // files, and `dist` is up to date exactly if it equals the cached build of the current source.
 import { randomUUID } from "node:crypto";
 import { chmod, cp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ensureBuild, reserveBuild } from "./cache.mjs";
+import { ensureBuild } from "./cache.mjs";
 import { hashOf, ROOT, SOURCES } from "./inputs.mjs";
 import { bundle, compile, trim } from "./steps.mjs";
 
@@ -43,13 +43,8 @@ async function copyDist(folder, target) {
   if (hashDist(target) !== hashDist(folder)) throw new Error(`Another process keeps changing ${dist}.`);
 }
 
-/** Whether the repository's `dist` is a complete build of the current source. */
-export function isDistCurrent() {
-  const { folder, make } = reserveBuild(CACHE, hashInputs, build, hashDist);
-  return make === undefined && hashDist(ROOT) === hashDist(folder);
-}
-
 async function build(folder) {
+  console.error("Building flotilla. The build is reused until a source changes.");
   const dist = join(folder, "dist");
   await compile("tsconfig.build.json", dist);
   await trim(dist);

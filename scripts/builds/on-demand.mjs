@@ -1,16 +1,14 @@
 // The build that `npx flotilla` runs on in a clone. It is `dist`, since a user's module that imports "flotilla" gets that.
 import { accessSync, constants, existsSync } from "node:fs";
 import { join } from "node:path";
-import { isDistCurrent, updateDist } from "./dist.mjs";
+import { updateDist } from "./dist.mjs";
 import { ROOT } from "./inputs.mjs";
 import { isWithin } from "./is-within.mjs";
 import { exitWith, hasBuildTools } from "./steps.mjs";
 
 /** Builds `dist` if it is missing or stale. Exits if that fails. */
 export async function buildOnDemand() {
-  if (isDeployed() || isDistCurrent()) return;
-  console.error("Building flotilla. The build is reused until a source changes.");
-  await updateDist().catch(exitWith);
+  if (!isDeployed()) await updateDist().catch(exitWith);
 }
 
 /** A built clone is left as it is if another project links to it, or if it is pruned or read-only. */

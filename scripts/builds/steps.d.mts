@@ -1,4 +1,4 @@
-export function compile(project: string, outDir: string, ...flags: string[]): Promise<void>;
+export function compile(project: string, outDir: string): Promise<void>;
 export function trim(dist: string): Promise<void>;
 export function bundle(dist: string): Promise<void>;
 export function exitWith(error: Error): never;

@@ -17,13 +17,13 @@ export function hasBuildTools() {
 }
 
 /** @param project the path of a tsconfig.json, relative to the repository. */
-export async function compile(project, outDir, ...flags) {
+export async function compile(project, outDir) {
   if (!hasBuildTools()) {
     throw new Error(
       "Cannot build flotilla from source: its devDependencies have to be installed first, with `npm ci`.",
     );
   }
-  await node(COMPILER, "-p", project, "--outDir", outDir, ...flags);
+  await node(COMPILER, "-p", project, "--outDir", outDir);
 }
 
 export function trim(dist) {

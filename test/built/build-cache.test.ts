@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { reserveBuild } from "../../scripts/builds/cache.mjs";
+import { ensureBuild } from "../../scripts/builds/cache.mjs";
 import { hashOf } from "../../scripts/builds/inputs.mjs";
 
 function project() {
@@ -14,11 +14,7 @@ function project() {
     writeFileSync(join(root, path), text);
   };
   const hash = () => hashOf(root, ["src", "test"]);
-  const build = async (steps = async () => {}) => {
-    const { folder, make } = reserveBuild(join(root, "cache"), hash, steps);
-    await make?.();
-    return folder;
-  };
+  const build = (steps = async () => {}) => ensureBuild(join(root, "cache"), hash, steps);
   write("src/a.ts", "1");
   return { root, write, build };
 }

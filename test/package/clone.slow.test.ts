@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { ROOT } from "../../scripts/builds/inputs.mjs";
 import { smallCheckout } from "./small-checkout.ts";
 
-// Tests `npm start`, `npm run bench`, `npx flotilla` and the builds that they run on.
+// Tests `npm run bench`, `npx flotilla` and the build that they run on.
 
 const run = promisify(execFile);
 const ECHO = 'console.log(process.argv.slice(2).join("|"));';
@@ -30,16 +30,6 @@ function installed() {
   return { ...checkout, root, script };
 }
 
-test("`npm start` passes on arguments and the exit code, and builds only after a change", async () => {
-  const { root, script, write, builds } = installed();
-  expect(await script("start")).toBe("demo");
-  expect(await script("start", ["--directory", "a b"])).toBe("demo|--directory|a b");
-  expect(builds()).toBe(1);
-  write("src/cli/main.js", "process.exitCode = 3;");
-  await expect(script("start")).rejects.toMatchObject({ code: 3 });
-  expect(existsSync(join(root, "dist"))).toBe(false);
-});
-
 test("`npx flotilla` builds `dist` after a change, unless the clone is linked from elsewhere or pruned", async () => {
   const { root, script, write, builds } = installed();
   expect(await script("flotilla", ["lab", "3A"])).toBe("lab|3A");
@@ -61,13 +51,13 @@ test("`npx flotilla` builds `dist` after a change, unless the clone is linked fr
 
 test("a build that has failed, was killed or has lost a file is not used", async () => {
   const { root, script, builds } = installed();
-  await expect(script("start", [], 'console.log("bad syntax"); process.exit(1)')).rejects.toThrow("bad syntax");
-  await expect(script("start", [], 'process.kill(process.ppid, "SIGKILL")')).rejects.toMatchObject({ stdout: "" });
-  expect(await script("start")).toBe("demo");
-  const folders = readdirSync(join(root, ".build/quick"));
+  await expect(script("flotilla", [], 'console.log("bad syntax"); process.exit(1)')).rejects.toThrow("bad syntax");
+  await expect(script("flotilla", [], 'process.kill(process.ppid, "SIGKILL")')).rejects.toMatchObject({ stdout: "" });
+  expect(await script("flotilla", ["demo"])).toBe("demo");
+  const folders = readdirSync(join(root, ".build/full"));
   expect(folders).toHaveLength(1);
-  rmSync(join(root, `.build/quick/${folders[0]}/dist/index.js`));
-  await script("start");
+  rmSync(join(root, `.build/full/${folders[0]}/dist/index.js`));
+  await script("flotilla");
   expect(builds()).toBe(4);
 });
 
@@ -86,12 +76,12 @@ test("`npx flotilla` works although an overlapping run removes `dist` during eac
 
 test("a source that changes during the build is built again", async () => {
   const edit = 'fs.writeFileSync("src/cli/main.js", "console.log(`edited`)")';
-  expect(await installed().script("start", [], edit)).toBe("edited");
+  expect(await installed().script("flotilla", [], edit)).toBe("edited");
 });
 
 test("`npm run bench` runs a short default, or what is named", async () => {
   const { script, write } = installed();
-  write("bench/own.mjs", ECHO);
+  write("bench/own.ts", ECHO);
   expect(await script("bench", ["--peers", "3"])).toBe("bench|throughput|--quick|--peers|3");
   expect(await script("bench", ["bench/reads.ts", "throughput"])).toBe("bench|reads|throughput");
   expect(await script("bench", ["--quick", "reads"])).toBe("bench|--quick|reads");
@@ -99,7 +89,7 @@ test("`npm run bench` runs a short default, or what is named", async () => {
   await expect(script("bench", ["raeds"])).rejects.toThrow(/no benchmark "raeds".*reads.*own/s);
 });
 
-test("`--dist` refuses a missing, partial or stale build, and packing replaces it", async () => {
+test("a benchmark replaces a missing, partial or stale build, and so do overlapping builds", async () => {
   const { root, script } = installed();
   for (const spoil of [
     () => {},
@@ -107,15 +97,15 @@ test("`--dist` refuses a missing, partial or stale build, and packing replaces i
     () => renameSync(join(root, "src/index.js"), join(root, "src/renamed.js")),
   ]) {
     spoil();
-    await expect(script("bench", ["--dist"])).rejects.toThrow("run: npm run build");
+    expect(await script("bench", ["reads"])).toBe("bench|reads");
+    rmSync(join(root, "dist/cli"), { recursive: true });
     await Promise.all([script("prepare"), script("build")]);
-    expect(await script("bench", ["reads", "--dist"])).toBe("bench|reads");
   }
   expect(readdirSync(join(root, "dist"))).toEqual(["cli", "renamed.js", "tools"]);
 });
 
-test("the quick build of this repository runs a benchmark", async () => {
+test("a benchmark of this repository measures the built package", async () => {
   const { stdout } = await run(process.execPath, ["scripts/bench.mjs", "start", "--runs", "1"], { cwd: ROOT });
   expect(stdout).toMatch(/first commit ms/);
-  expect(stdout).not.toContain("source, with tsx");
+  expect(stdout).toMatch(/package\W+built/);
 });

@@ -35,8 +35,6 @@ describe("in a fresh clone", { timeout: 600_000 }, () => {
   test.each([
     ["npm start -- --seconds 1", /PASSED/],
     ["npm test -- test/raft/quorum.test.ts", /passed/],
-    ["npm run bench -- start --runs 1", /first commit ms/],
-    ["npx tsx bench/start.ts --runs 1", /first commit ms/],
     ["npx tsx examples/quickstart.ts", /lines in ada's cart: 1/],
     ["npx tsx examples/inventory.ts", /\S/],
     ["npx tsx --test examples/tutorial/order.test.ts", /fail 0/],
@@ -47,6 +45,8 @@ describe("in a fresh clone", { timeout: 600_000 }, () => {
 
   // The first of these builds.
   test.each([
+    ["npm run bench -- start --runs 1", /first commit ms/],
+    ["npx tsx bench/start.ts --runs 1", /first commit ms/],
     ["npx flotilla lab --help", /flotilla lab/],
     ["npx flotilla bench start --quick --runs 1", /first commit ms/],
     ["npx flotilla lab BasicAgree3B", /1\/1/],
