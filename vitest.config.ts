@@ -5,7 +5,7 @@ import { hashOf } from "./scripts/builds/inputs.mjs";
 import { CORE } from "./test/built/core.ts";
 import { sharingTests } from "./test/built/isolation.ts";
 import { PUBLISHED } from "./test/built/published.ts";
-import { chooseSeed } from "./test/built/seed.ts";
+import { soakSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
 import { testFiles } from "./test/built/test-files.ts";
 
@@ -82,13 +82,15 @@ const common = {
   hookTimeout: 120_000,
   teardownTimeout: 10_000,
   expect: { poll: { timeout: 60_000 } },
-  provide: { seed: chooseSeed() },
+  provide: { seed: soakSeed() },
 } as const;
 
 /** The test files that a mode leaves out, of the first run of each file and of the second, quiescent one. */
 function leftOut(mode: string): { first: string[]; second: string[] } {
   const slow = ["**/*.slow.test.ts"];
   if (mode === "quick") return { first: slow, second: slow };
+  // `.ci/run` has called `npm test` before.
+  if (mode === "rest") return { first: [...CORE], second: [] };
   // `npm test -- <file>` runs that file, whether it is listed or not.
   if (mode !== "core" || parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0) {
     return { first: [], second: [] };

@@ -13,14 +13,12 @@ const FILES = {
     const names = ["a", "b", "c", "d", "e"].map((letter) => letter.repeat(40));
     test("compared", () => expect([...names, "surplus"]).toEqual(names));`,
   "vitest.config.mjs": `
-    import { chooseSeed } from ${JSON.stringify(pathOf("seed.ts"))};
-    const provide = { seed: process.env.FLOTILLA_TEST_SEED ? chooseSeed() : 77 };
-    const projects = ["a, b", "other"].map((name) => ({ test: { name, provide, include: name === "other" ? [] : ["*.test.js"] } }));
+    const projects = ["a, b", "other"].map((name) => ({ test: { name, include: name === "other" ? [] : ["*.test.js"] } }));
     export default { cacheDir: "cache", test: { globalSetup: [${JSON.stringify(pathOf("repeat.ts"))}], projects } };`,
   "drawn.test.js": `
-    import { inject, test } from "vitest";
+    import { test } from "vitest";
     import { seeds } from ${JSON.stringify(pathOf("seed.ts"))};
-    test("a drawn case", () => { throw new Error("drew " + seeds(2, 3 * inject("seed"))); });`,
+    test("a drawn case", () => { throw new Error("drew " + seeds(2)); });`,
   "sound.test.js": `import { test } from "vitest"; test("sound", () => {});`,
   "stray.test.js": `
     import { test } from "vitest";
@@ -40,14 +38,14 @@ test("each failed file is listed with a command, which draws the same cases agai
     return failures;
   };
 
-  const failures = run("npx vitest run", "first");
+  const failures = run("FLOTILLA_TEST_SEED=77 npx vitest run", "first");
   const commands = (failures.match(/FLOTILLA_TEST_SEED=.*/g) ?? []).toSorted();
   expect(commands).toEqual(
     ["compared", "drawn", "stray", "unloadable"].map(
       (name) => `FLOTILLA_TEST_SEED=77 npx vitest run --project "a, b" ${name}.test.js`,
     ),
   );
-  for (const message of ['+   "surplus"', "drew 231,232", "nobody awaits it", "at the top"])
+  for (const message of ['+   "surplus"', "drew 77,78", "nobody awaits it", "at the top"])
     expect(failures).toContain(message);
-  expect(run(commands[1] as string, "second")).toMatch(/^Failed .*\n.*\n {2}× a drawn case\n +drew 231,232\n\n$/);
+  expect(run(commands[1] as string, "second")).toMatch(/^Failed .*\n.*\n {2}× a drawn case\n +drew 77,78\n\n$/);
 });

@@ -4,8 +4,6 @@ import { stripVTControlCharacters } from "node:util";
 import type { TestError } from "vitest";
 import type { TestModule, TestProject } from "vitest/node";
 
-// The seed follows the commit, so the next commit may no longer draw the case that has failed.
-
 /** How many lines of an error's message are shown. */
 const MESSAGE_LINES = 4;
 /** How many differing lines of a comparison are shown. Its message abbreviates the values, as in `[ …(6) ]`. */
@@ -53,7 +51,7 @@ function describe(subject: string, error: Partial<TestError> | undefined): strin
 
 /** It runs the whole file, since the tests of a file may share a cluster or a generator of random numbers. */
 function commandOf({ project, moduleId }: TestModule): string {
-  const seed = process.env["FLOTILLA_TEST_SEED"] || project.getProvidedContext().seed;
+  const { FLOTILLA_TEST_SEED: seed } = process.env;
   const file = relative(project.config.root, moduleId).replaceAll(sep, "/");
-  return `FLOTILLA_TEST_SEED=${seed} npx vitest run --project "${project.name}" ${file}`;
+  return `${seed ? `FLOTILLA_TEST_SEED=${seed} ` : ""}npx vitest run --project "${project.name}" ${file}`;
 }

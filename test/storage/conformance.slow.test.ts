@@ -4,7 +4,7 @@ import { lmdbStores, memoryStores } from "./fixtures/stores.ts";
 
 const SLOW_DISK_MS = 120_000;
 
-/** On disk, a run plays every fourth seed of the suite. Each commit and each turn of the soak draws which. */
+/** On disk, a run plays every fourth seed of the suite. Each turn of the soak draws which. */
 function isDrawn(name: string): boolean {
   const seed = /, seed (\d+)$/.exec(name)?.[1];
   return seed === undefined || Number(seed) % 4 === inject("seed") % 4;

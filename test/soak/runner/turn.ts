@@ -62,9 +62,9 @@ function invocationOf(search: Search, seed: number, folder: string) {
   }
   const reporters = ["--reporter=verbose", "--reporter=json", `--outputFile.json=${join(folder, REPORT)}`];
   return {
-    command: `FLOTILLA_TEST_SEED=${seed}+ npx vitest run ${search.file}`,
+    command: `FLOTILLA_TEST_SEED=${seed} npx vitest run ${search.file}`,
     args: ["node_modules/vitest/vitest.mjs", "run", search.file, "--maxWorkers=1", "--bail=1", ...reporters],
-    env: { FLOTILLA_TEST_SEED: `${seed}+`, FLOTILLA_TEST_FAILURES: join(folder, FAILURES) },
+    env: { FLOTILLA_TEST_SEED: `${seed}`, FLOTILLA_TEST_FAILURES: join(folder, FAILURES) },
   };
 }
 

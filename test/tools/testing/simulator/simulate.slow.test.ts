@@ -10,7 +10,7 @@ import { reportOf } from "../fixtures/report-of.ts";
 const DURABLE_TALLY = new URL("./fixtures/durable-tally.ts", import.meta.url);
 const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
 
-/** The first of this commit's seeds. A failure's message names the seed. */
+/** The first of this run's seeds. A failure's message names the seed. */
 const FIRST = inject("seed");
 
 async function errorOf(options: SimulateOptions): Promise<RaftError> {
