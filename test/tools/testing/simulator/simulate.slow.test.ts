@@ -29,7 +29,7 @@ describe("simulate", { timeout: 300_000 }, () => {
   it.each([
     // Many short runs cover more different cases than a few long ones, but some bugs need longer runs.
     { name: "always the same seeds", first: 1, count: 30, forMs: 3_000 },
-    { name: `seeds of this commit, from ${FIRST} on`, first: FIRST, count: 100, forMs: 3_000 },
+    { name: `seeds of this run, from ${FIRST} on`, first: FIRST, count: 100, forMs: 3_000 },
     { name: `longer runs of this commit, from ${FIRST + 1_000} on`, first: FIRST + 1_000, count: 20, forMs: 8_000 },
   ])("finds nothing wrong with $name", async ({ first, count, forMs }) => {
     const report = await reportOf({ seeds: [first, first + count - 1], forMs, shrink: false });
