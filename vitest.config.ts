@@ -33,7 +33,6 @@ const REPLACED = [
   ...["cluster/threads", "storage/inspection", "tools/bench"].map(
     (folder) => [`src/${folder}`, "/home.ts", "home.ts"] as const,
   ),
-  ["test/storage", "/fixtures/thread.ts", "storage-thread.ts"],
   ["test/soak/apps", "/program.ts", "app.ts"],
   ["test/soak", "/apps/program.ts", "app.ts"],
 ] as const;

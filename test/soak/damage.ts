@@ -7,7 +7,7 @@ import { hashSeed, seededRandom } from "../../src/base/random.ts";
 import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import type { LaggingOptions } from "./apps/lagging-app.ts";
 import { copyTree, optionsOf } from "./apps/lagging-cluster.ts";
-import { laggingApp } from "./apps/program.ts";
+import { appFile } from "./apps/program.ts";
 import { type Case, casesOf, type Template } from "./damage/cases.ts";
 import { type Outcome, outcomeOf } from "./damage/outcome.ts";
 import { type Figures, loadFlotilla, loadMap, runAsScript, type SoakOptions } from "./script.ts";
@@ -105,7 +105,7 @@ async function prepare(
   const path = join(folder, `${layout}-${durable ? "durable" : "memory"}-${end}`);
   const older = [`${path}-first`, `${path}-second`] as const;
   const options: LaggingOptions = { layout, end, durable, root: `${path}-live`, older, dist };
-  const child = spawn(process.execPath, [...laggingApp(), JSON.stringify(options)], { stdio: "inherit" });
+  const child = spawn(process.execPath, [appFile("lagging-app"), JSON.stringify(options)], { stdio: "inherit" });
   const [code, signal] = await once(child, "exit");
   if (end === "killed" ? signal !== "SIGKILL" : code !== 0) throw new Error(`the app ended with ${signal ?? code}`);
   renameSync(options.root, path);

@@ -8,7 +8,7 @@ import { Draw } from "../../src/tools/testing/simulator/draw.ts";
 import { CHANGES, type Change, type ChangeName, optionsFor } from "./apps/changes.ts";
 import type { ChangingOptions } from "./apps/changing-app.ts";
 import { copyTree, type Layout, optionsOf, PATIENT } from "./apps/lagging-cluster.ts";
-import { changingApp } from "./apps/program.ts";
+import { appFile } from "./apps/program.ts";
 import { catchUp } from "./kills/catch-up.ts";
 import { runKilled } from "./kills/run-killed.ts";
 import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
@@ -102,7 +102,7 @@ async function runCase({ template, ...app }: Procedure, at: number | undefined):
   const directories = directoriesOf(app.layout, root);
   copyTree(template, root);
   for (const { id, path } of storedPeersOf(findCluster(directories))) if (id === change.gone) change.damage?.(path);
-  const args = [...changingApp(), JSON.stringify({ ...app, root } satisfies ChangingOptions)];
+  const args = [appFile("changing-app"), JSON.stringify({ ...app, root } satisfies ChangingOptions)];
   const { isKilled, operations, stdout, stderr } = await runKilled(args, { roots: [root], at, afterOutput: true });
   try {
     assert.ok(isKilled, stderr);

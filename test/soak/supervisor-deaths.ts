@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
+import { pathToFileURL } from "node:url";
 import { seededRandom } from "../../src/base/random.ts";
-import { supervisorKiller } from "./apps/program.ts";
+import { appFile } from "./apps/program.ts";
 import { distribution, isNoMore, type Resources, resources } from "./figures.ts";
 import { audit, type History, Load, sleep, until } from "./load.ts";
 import { loadFlotilla, runAsScript, type SoakOptions } from "./script.ts";
@@ -20,7 +21,7 @@ const LIMIT_MS = 4_000;
 export async function supervisorDeaths({ times, seed, dist }: SoakOptions) {
   const { Supervisor } = await loadFlotilla(dist);
   const random = seededRandom(seed);
-  const machine = supervisorKiller();
+  const machine = pathToFileURL(appFile("supervisor-killer"));
   // Measured after the first death: by then the process and its loader have opened the files that they keep open.
   let before: Resources | undefined;
   const took: number[] = [];

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import { HERE, pidWithin, type Surroundings } from "../../fixtures/surroundings.ts";
 import { suspend } from "../../fixtures/suspend.ts";
 import type { History } from "../load.ts";
-import { underLoad } from "./program.ts";
+import { appFile } from "./program.ts";
 import { Told } from "./told.ts";
 import type { AppOptions } from "./under-load.ts";
 
@@ -38,7 +38,7 @@ export function startApp(
   surroundings: Surroundings = HERE,
   environment: Readonly<Record<string, string>> = {},
 ): App {
-  const [file = "", ...args] = [...surroundings, process.execPath, ...underLoad(), JSON.stringify(options)];
+  const [file = "", ...args] = [...surroundings, process.execPath, appFile("under-load"), JSON.stringify(options)];
   const child = spawn(file, args, { stdio: ["ignore", "pipe", "pipe"], env: { ...process.env, ...environment } });
   const pid = () => pidWithin(surroundings, child.pid ?? 0);
   const signal = (name: NodeJS.Signals) => void process.kill(pid(), name);
