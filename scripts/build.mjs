@@ -1,5 +1,4 @@
 // Builds the package into `dist`: that of the repository, or that of the folder given as the argument.
 import { updateDist } from "./builds/dist.mjs";
-import { exitWith } from "./builds/steps.mjs";
 
-await updateDist(process.argv[2]).catch(exitWith);
+await updateDist(process.argv[2]);

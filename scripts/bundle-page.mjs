@@ -1,9 +1,8 @@
 // Bundles a page's markup, styles and script into one self-contained HTML file. The build runs this, and so does
 // openPage() when flotilla runs from source.
-import { existsSync, realpathSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { resolve } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
 const FOLDERS = { page: "../src/tools/page/browser/", diagram: "../src/tools/page/browser/diagram/" };
@@ -33,9 +32,7 @@ export async function bundlePage(name) {
     .replace("/* script */", () => textOf(".js").replaceAll("</script", "<\\/script"));
 }
 
-// A module's URL has no links in it. The script's path may have: Windows keeps them in the working directory.
-const [, script = ""] = process.argv;
-if (existsSync(script) && import.meta.url === pathToFileURL(realpathSync(script)).href) {
+if (import.meta.main) {
   const [dist = "dist"] = process.argv.slice(2);
   for (const name of Object.keys(FOLDERS))
     await writeFile(resolve(dist, `tools/page/${name}.html`), await bundlePage(name));

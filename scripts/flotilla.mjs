@@ -4,8 +4,5 @@ import { existsSync } from "node:fs";
 
 // The package has no other script, so it never builds.
 const builder = new URL("./builds/on-demand.mjs", import.meta.url);
-if (existsSync(builder)) {
-  const { buildOnDemand } = await import(builder.href);
-  await buildOnDemand();
-}
+if (existsSync(builder)) await import(builder.href);
 await import("../dist/cli/main.js");

@@ -1,7 +1,6 @@
 // Builds the package before it is packed, whether for the registry or for a project that installs it from git.
 import { updateDist } from "./builds/dist.mjs";
 import { isWithin } from "./builds/is-within.mjs";
-import { exitWith } from "./builds/steps.mjs";
 
 /**
  * npm and Yarn also run `prepare` after every install in this repository, where no build is wanted. When another
@@ -12,4 +11,4 @@ function isOwnInstall() {
   return event === "prepare" && from !== undefined && isWithin(process.cwd(), from);
 }
 
-if (!isOwnInstall()) await updateDist().catch(exitWith);
+if (!isOwnInstall()) await updateDist();

@@ -3,11 +3,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { updateDist } from "../../scripts/builds/dist.mjs";
 import { ROOT } from "../../scripts/builds/inputs.mjs";
-import { exitWith } from "../../scripts/builds/steps.mjs";
 
 /** A script that only prints its help needs no build. */
 const isHelp = process.argv.some((arg) => arg === "--help" || arg === "-h");
-if (!isHelp) await updateDist().catch(exitWith);
+if (!isHelp) await updateDist();
 
 /** The folder with the build's `package.json` and `dist`. */
 export const PACKAGE = ROOT;

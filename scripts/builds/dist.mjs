@@ -13,9 +13,13 @@ const COPY_ATTEMPTS = 5;
 const hashInputs = () => hashOf(ROOT, SOURCES);
 const hashDist = (folder) => hashOf(folder, ["dist"]);
 
-/** Makes `dist` in the folder `target` a complete build of the current source. */
+/** Makes `dist` in the folder `target` a complete build of the current source. Exits if the build fails. */
 export async function updateDist(target = ROOT) {
-  const folder = await ensureBuild(CACHE, hashInputs, build, hashDist);
+  const folder = await ensureBuild(CACHE, hashInputs, build, hashDist).catch((error) => {
+    // The message has the step's output, to which a stack trace adds nothing.
+    console.error(error.message);
+    process.exit(1);
+  });
   for (let attempt = 1; ; attempt++) {
     try {
       return await copyDist(folder, target);

@@ -4,12 +4,9 @@ import { join } from "node:path";
 import { updateDist } from "./dist.mjs";
 import { ROOT } from "./inputs.mjs";
 import { isWithin } from "./is-within.mjs";
-import { exitWith, hasBuildTools } from "./steps.mjs";
+import { hasBuildTools } from "./steps.mjs";
 
-/** Builds `dist` if it is missing or stale. Exits if that fails. */
-export async function buildOnDemand() {
-  if (!isDeployed()) await updateDist().catch(exitWith);
-}
+if (!isDeployed()) await updateDist();
 
 /** A built clone is left as it is if another project links to it, or if it is pruned or read-only. */
 function isDeployed() {

@@ -34,12 +34,6 @@ export async function bundle(dist) {
   await Promise.all([node("scripts/bundle-modules.mjs", dist), node("scripts/bundle-page.mjs", dist)]);
 }
 
-/** Ends a script whose build has failed. The message has the step's output, to which a stack trace adds nothing. */
-export function exitWith(error) {
-  console.error(error.message);
-  process.exit(1);
-}
-
 async function node(...args) {
   try {
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { cwd: ROOT });
