@@ -124,6 +124,16 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(await readdir(join(packed, "examples"))).toEqual(await readdir(join(ROOT, "examples")));
   });
 
+  test("imports only packages that it depends on, and none that it should have inlined", async () => {
+    const { dependencies, peerDependencies } = JSON.parse(await readFile(join(ROOT, "package.json"), "utf8"));
+    const statement = /^(?:import|export|\}) (?:.*\bfrom )?"((?:@[\w-]+\/)?\w[\w-]*)(?:\/[^"]*)?";$/gm;
+    const code = [...(await packedFiles())].filter(([name]) => /^dist.*\.[jt]s$/.test(name));
+    const imported = code.flatMap(([, text]) => Array.from(String(text).matchAll(statement), ([, name]) => name));
+    const known = [...Object.keys(dependencies), ...Object.keys(peerDependencies), "flotilla"];
+    expect(imported).toContain("valibot");
+    expect(imported.filter((name) => !known.includes(name as string))).toEqual([]);
+  });
+
   test("has every file and folder that its pages link to", async () => {
     const files = await packedFiles();
     const names = [...files.keys()];
