@@ -57,7 +57,7 @@ await runScript({
   },
 });
 
-/** A terminal and tsx may each deliver the same Ctrl-C, so only one that comes a second later ends the removal. */
+/** A terminal and npm may each deliver the same Ctrl-C, so only one that comes a second later ends the removal. */
 function ignoreRepetition(name: string): void {
   setTimeout(() => process.off(name, ignoreRepetition), 1_000).unref();
 }

@@ -3,6 +3,6 @@ import { runAlone } from "./helpers/run.ts";
 /*
  * Measures what clients see while peers crash, pause and are partitioned, and checks that it is linearizable.
  *
- *     npx tsx bench/nemesis.ts --faults crash,pause,partition --peers 3,5 --report faults
+ *     node bench/nemesis.ts --faults crash,pause,partition --peers 3,5 --report faults
  */
 await runAlone("nemesis");

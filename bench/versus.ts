@@ -5,6 +5,6 @@ import { runAlone } from "./helpers/run.ts";
  * C raft, and ra in one Erlang node and in three. Those that are not installed are skipped.
  * The output says how to install them, and bench/README.md how their setups differ.
  *
- *     npx tsx bench/versus.ts --outstanding 1,64,1000 --operations put,read --bytes 256 --runs 5
+ *     node bench/versus.ts --outstanding 1,64,1000 --operations put,read --bytes 256 --runs 5
  */
 await runAlone("versus");

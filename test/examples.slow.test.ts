@@ -45,7 +45,7 @@ async function serve(
   return { child, exited, line };
 }
 
-// package.slow.test.ts runs the quickstart, and some of the examples under tsx, with the package as it is published.
+// package.slow.test.ts runs the quickstart, and some of the examples, with the package as it is published.
 describe("the example", () => {
   test.each([
     ["backup.ts", /^5 peers say hello\n$/],

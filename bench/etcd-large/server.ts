@@ -20,8 +20,8 @@ process.once("SIGTERM", () => etcd.stop());
 `;
 
 /**
- * The URL of a checkout's `flotilla/etcd`, which its package.json gives. Resolving that name would find this source
- * instead, since tsx applies the paths of tsconfig.json.
+ * The URL of a checkout's `flotilla/etcd`, which its package.json gives. Resolving that name would find this checkout's
+ * instead.
  */
 function etcdEntryOf(checkout: string): string {
   const entry = JSON.parse(readFileSync(resolve(checkout, "package.json"), "utf8")).exports["./etcd"];

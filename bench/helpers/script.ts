@@ -32,7 +32,7 @@ export async function runScript<Declared extends Options>(
   script: BenchDefinition<Declared> & { readonly positionals?: string },
 ): Promise<void> {
   const benches = [defineBench(script)];
-  const command = `npx tsx bench/${script.name}.ts`;
+  const command = `node bench/${script.name}.ts`;
   const select = (positionals: readonly string[]) => ({ benches, script: { command, positionals } });
   try {
     const declared = { name: command, description: "", positionals: script.positionals, benches, select };

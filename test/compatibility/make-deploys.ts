@@ -1,5 +1,5 @@
 // Makes deploys.<commit>.tar.br with the build of a release in which a machine without `appliesSince` replayed all commands,
-// and migrated its state at a start: npx tsx make-deploys.ts <checkout> <commit>
+// and migrated its state at a start: node make-deploys.ts <checkout> <commit>
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

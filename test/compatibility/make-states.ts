@@ -35,7 +35,7 @@ import { removeLock, unpackFile } from "./versions.ts";
 
 // Makes a version of flotilla write the directories that `states.slow.test.ts` reads; see README.md.
 //
-//   npx tsx test/compatibility/make-states.ts <checkout in which that version is built> [names of archives]
+//   node test/compatibility/make-states.ts <checkout in which that version is built> [names of archives]
 
 const [given, ...wanted] = process.argv.slice(2);
 if (given === undefined) throw new Error("expected the path of a checkout in which flotilla is built");

@@ -1,4 +1,4 @@
-// Makes wallets.<commit>.tar.br with the build of a release that records no versions: npx tsx make-wallets.ts <checkout>
+// Makes wallets.<commit>.tar.br with the build of a release that records no versions: node make-wallets.ts <checkout>
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

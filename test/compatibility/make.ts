@@ -12,7 +12,7 @@ import type { WriterOptions } from "./writer.ts";
 
 // Makes a version of flotilla write the files that later versions must be able to read; see README.md.
 //
-//   npx tsx test/compatibility/make.ts <checkout in which that version is built>
+//   node test/compatibility/make.ts <checkout in which that version is built>
 
 type Kind = Pick<Stored, "machine" | "durability" | "isKilled">;
 

@@ -6,7 +6,7 @@ import { EXAMPLES, pack } from "./versions.ts";
 
 // Records the examples of a release in place of those of the previous one; see README.md.
 //
-//   npx tsx test/compatibility/record-examples.ts <checkout of that release>
+//   node test/compatibility/record-examples.ts <checkout of that release>
 
 const [given] = process.argv.slice(2);
 if (given === undefined) throw new Error("expected the path of a checkout of flotilla");

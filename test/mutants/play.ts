@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 /*
  * Runs seeds with the simulator in a copy of the source until a check fails, and prints the result as JSON.
  *
- *     node --import tsx test/mutants/play.ts <folder> <first seed> <last seed> <milliseconds> [--quiesce] [<module in the folder>]
+ *     node test/mutants/play.ts <folder> <first seed> <last seed> <milliseconds> [--quiesce] [<module in the folder>]
  */
 const { values, positionals } = parseArgs({ options: { quiesce: { type: "boolean" } }, allowPositionals: true });
 const [folder = "", first = "1", last = "1", forMs = "10000", file] = positionals;

@@ -13,7 +13,7 @@ import { compileErrors, OBJECT_FIXTURES, plant, readSources } from "./plant.ts";
  * order of events, so one that is not found is retried with runs four times as long. Exits with code 1 if
  * the simulator does not find it then either.
  *
- *     npx tsx test/mutants/run.ts [--seeds 2000] [--for 10000] [--at-once 2] [--only <pattern of names>]
+ *     node test/mutants/run.ts [--seeds 2000] [--for 10000] [--at-once 2] [--only <pattern of names>]
  */
 const { values: args } = parseArgs({
   options: {

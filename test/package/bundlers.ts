@@ -7,7 +7,7 @@ import { check, MANUAL, NPM_INSTALL, pack, run, temporaryFolder, writeProject } 
 /*
  * Checks the manual's recipes for bundlers and for Jest; see recipes.ts. The configurations are read from the manual.
  *
- *     npx tsx test/package/bundlers.ts [--tarball <file>]
+ *     node test/package/bundlers.ts [--tarball <file>]
  */
 const { values: args } = parseArgs({ options: { tarball: { type: "string" } } });
 

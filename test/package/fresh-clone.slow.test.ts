@@ -36,8 +36,6 @@ describe("in a fresh clone", { timeout: 600_000 }, () => {
     ["npm start -- --seconds 1", /PASSED/],
     ["npm test -- test/raft/quorum.test.ts", /passed/],
     ["npx tsx examples/quickstart.ts", /lines in ada's cart: 1/],
-    ["npx tsx examples/inventory.ts", /\S/],
-    ["npx tsx --test examples/tutorial/order.test.ts", /fail 0/],
   ])("%s works without `dist`", async (command, output) => {
     expect(await shell(command)).toMatch(output);
     expect(existsSync(join(clone, "dist"))).toBe(false);
@@ -46,13 +44,15 @@ describe("in a fresh clone", { timeout: 600_000 }, () => {
   // The first of these builds.
   test.each([
     ["npm run bench -- start --runs 1", /first commit ms/],
-    ["npx tsx bench/start.ts --runs 1", /first commit ms/],
+    ["node bench/start.ts --runs 1", /first commit ms/],
     ["npx flotilla lab --help", /flotilla lab/],
     ["npx flotilla bench start --quick --runs 1", /first commit ms/],
     ["npx flotilla lab BasicAgree3B", /1\/1/],
     ["npx flotilla lab --init raft.ts", /raft\.ts/],
     ["npx flotilla simulate --seeds 1", /all holds/],
     ["npx flotilla inspect ./data", /p1/],
+    ["node examples/inventory.ts", /\S/],
+    ["node --test examples/tutorial/order.test.ts", /fail 0/],
     ["node examples/quickstart.js", /lines in ada's cart: 2/],
   ])("%s works", async (command, output) => {
     expect(await shell(command)).toMatch(output);

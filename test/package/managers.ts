@@ -8,7 +8,7 @@ import { check, fileOf, MANUAL, pack, QUICKSTART, ROOT, run, temporaryFolder, wr
  * and runs the README's example. Of those that refuse packages from git until a project's owners allow them, only the
  * message is checked.
  *
- *     npx tsx test/package/managers.ts [--tarball <file>]
+ *     node test/package/managers.ts [--tarball <file>]
  */
 const { values: args } = parseArgs({ options: { tarball: { type: "string" } } });
 

@@ -15,7 +15,7 @@ import { check, fileOf, NPM_INSTALL, pack, run, temporaryFolder, writeProject } 
  * Checks the recipe in examples/next.md; see recipes.ts. With `next start` and from the standalone output, a production
  * build must open the app once and without a request, serve a page, a route and the dashboard, and stop cleanly.
  *
- *     npx tsx test/package/next.ts [--tarball <file>] [--manager npm,pnpm] [--webpack]
+ *     node test/package/next.ts [--tarball <file>] [--manager npm,pnpm] [--webpack]
  */
 const PACKAGES = ["next", "react", "react-dom"];
 const CLIENTS = 4;

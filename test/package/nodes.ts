@@ -11,7 +11,7 @@ import { APP_KINDS, checkLauncher, LAUNCHERS } from "./launchers.ts";
  * npm installs. Each also runs all launchers, including those that need a package, and the tests of flags and of loading
  * TypeScript. It needs a registry, so it is not part of the test suite. Exits with code 1 if any step fails.
  *
- *     npx tsx test/package/nodes.ts [--node 26,26.15]
+ *     node test/package/nodes.ts [--node 26,26.15]
  */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const { values: args } = parseArgs({ options: { node: { type: "string", default: "26" } } });

@@ -20,7 +20,7 @@ import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./scr
  *
  * The peers' threads interleave differently in each run, so a point is a position in the run, not a fixed operation.
  *
- *     npm run build && [ONLY=<regexp>] npx tsx test/soak/killed-changes.ts --dist [--times <points per procedure>] [--seed <n>]
+ *     npm run build && [ONLY=<regexp>] node test/soak/killed-changes.ts --dist [--times <points per procedure>] [--seed <n>]
  */
 
 /** A case spends about half of its time waiting for timeouts. */

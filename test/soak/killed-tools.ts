@@ -28,7 +28,7 @@ import { type Figures, loadFlotilla, runAsScript, type SoakOptions } from "./scr
  * there is a second kill, followed by a start of the cluster. That must be refused with advice, or else serve the right
  * data and acknowledge a command. After the repetition, every peer must serve the data and that command.
  *
- *     npm run build && [ONLY=<regexp>] npx tsx test/soak/killed-tools.ts --dist [--times <points per procedure>] [--seed <n>]
+ *     npm run build && [ONLY=<regexp>] node test/soak/killed-tools.ts --dist [--times <points per procedure>] [--seed <n>]
  */
 
 const TOOLS = ["restore", "rebuild", "move", "move --back"] as const;

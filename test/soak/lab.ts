@@ -5,7 +5,7 @@ import type * as lab from "../../src/tools/lab/scenarios/index.ts";
 
 // Runs the lab's scenarios many times, several at once:
 //
-//     npx tsx test/soak/lab.ts [--times 20] [--at-once 6] [--seed n] [--dist] [name...]
+//     node test/soak/lab.ts [--times 20] [--at-once 6] [--seed n] [--dist] [name...]
 //
 // A name selects every scenario whose name contains it, so `4A 4B 4C` those of services above Raft; `--dist` takes the
 // built package, whose threads start with less CPU. Exits with 1 when any run fails.

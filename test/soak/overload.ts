@@ -9,7 +9,7 @@ import { type Figures, loadFlotilla, runForMinutes, type TimedSoakOptions } from
 // A client that sends ten times as many commands as the cluster can carry out. The cluster must refuse the excess at
 // once, use a limited amount of memory, and carry out as many commands as before.
 //
-//     npx tsx test/soak/overload.ts [--minutes 1] [--dist]
+//     node test/soak/overload.ts [--minutes 1] [--dist]
 
 /** Large, so that one thread can send ten times as many commands as three peers can write. */
 const VALUE = "x".repeat(16 << 10);

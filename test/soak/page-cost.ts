@@ -6,7 +6,7 @@ import { median } from "../../src/base/quantiles.ts";
 import { openLoop } from "../../src/tools/bench/harness/loops.ts";
 import { openPage } from "../../src/tools/page/index.ts";
 
-// Measures what one viewer of the page costs a busy cluster: npx tsx test/soak/page-cost.ts [commands a second] [rounds]
+// Measures what one viewer of the page costs a busy cluster: node test/soak/page-cost.ts [commands a second] [rounds]
 // The same load runs alternately with and without a viewer, and the CPU time of the whole process is compared.
 
 const [rate = 5_000, rounds = 30] = process.argv.slice(2).map(Number);

@@ -10,7 +10,7 @@ import { runPlan } from "../../src/tools/testing/simulator/run.ts";
  * Measures what the simulator reaches: which branches of src/raft (V8's blocks), and how often peers died at each point
  * in each role. It lists what it does not reach.
  *
- *     npx tsx test/soak/simulated-coverage.ts [--seeds 1..500] [--for 20000]
+ *     node test/soak/simulated-coverage.ts [--seeds 1..500] [--for 20000]
  */
 const { values: args } = parseArgs({
   options: { seeds: { type: "string", default: "1..500" }, for: { type: "string", default: "20000" } },

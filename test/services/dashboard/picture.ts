@@ -6,7 +6,7 @@ import { openInMemory } from "../../../src/tools/testing/index.ts";
 import { Browser } from "../../tools/page/browser.ts";
 import { Patient } from "./fixtures/clinic.ts";
 
-// Makes docs/objects/dashboard.webp and, in a folder, screenshots of the other pages: npx tsx test/services/dashboard/picture.ts [folder]
+// Makes docs/objects/dashboard.webp and, in a folder, screenshots of the other pages: node test/services/dashboard/picture.ts [folder]
 // It plays two normal days of a clinic in virtual time, and then an outage of its provider of text messages.
 
 const [folder] = process.argv.slice(2);

@@ -7,7 +7,7 @@ import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 import { EtcdClient } from "../../services/etcd/client.ts";
 
-const SCRIPT = ["--import", "tsx", fileURLToPath(new URL("../../../bench/etcd.ts", import.meta.url))];
+const SCRIPT = [fileURLToPath(new URL("../../../bench/etcd.ts", import.meta.url))];
 
 test("the help names the default address", async () => {
   const { stdout } = await promisify(execFile)(process.execPath, [...SCRIPT, "--help"]);

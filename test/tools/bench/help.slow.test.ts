@@ -11,8 +11,8 @@ test.each(readdirSync(FOLDER).filter((file) => /\.(ts|mjs)$/.test(file)))(
   "bench/%s answers --help with its name, and measures nothing",
   async (file) => {
     const { name } = parse(file);
-    const { stdout } = await promisify(execFile)(process.execPath, ["--import", "tsx", join(FOLDER, file), "--help"]);
-    expect(stdout).toMatch(/^Usage: (npx tsx bench|node bench|flotilla bench)/);
+    const { stdout } = await promisify(execFile)(process.execPath, [join(FOLDER, file), "--help"]);
+    expect(stdout).toMatch(/^Usage: (node bench|flotilla bench)/);
     expect(stdout).toContain(name);
   },
 );

@@ -42,7 +42,7 @@ test.for([
     await using folder = await subfolder({ folder: tmpdir() }, "flotilla-script-test-");
     const json = join(folder.path, "results.json");
     const script = fileURLToPath(new URL(`../../../bench/${name}.ts`, import.meta.url));
-    await promisify(execFile)(process.execPath, ["--import", "tsx", script, ...flags.split(" "), "--json", json]);
+    await promisify(execFile)(process.execPath, [script, ...flags.split(" "), "--json", json]);
     const { results }: BenchDocument = JSON.parse(await readFile(json, "utf8"));
     expect(results.length).toBeGreaterThan(1);
     for (const result of results) expect(result.figures[figure]?.median, result.series).toBeGreaterThan(0);

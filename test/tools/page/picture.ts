@@ -4,7 +4,7 @@ import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { openPage } from "../../../src/tools/page/index.ts";
 import { Browser } from "./browser.ts";
 
-// Makes docs/runtime/page.webp, the picture of the page in the README: npx tsx test/tools/page/picture.ts [file]
+// Makes docs/runtime/page.webp, the picture of the page in the README: node test/tools/page/picture.ts [file]
 
 const [file = "docs/runtime/page.webp"] = process.argv.slice(2);
 

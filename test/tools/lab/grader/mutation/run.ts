@@ -14,7 +14,7 @@ import { metered, mutantsOf } from "./mutate.ts";
  * Grades every mechanical mutant of a correct solution, up to its first failure. A survivor needs a new check, or a
  * reason in harmless.ts. Exits with code 1 if one has neither, or if a reason is outdated.
  *
- *     npx tsx test/tools/lab/grader/mutation/run.ts [--solution plain.ts] [--seed 1]
+ *     node test/tools/lab/grader/mutation/run.ts [--solution plain.ts] [--seed 1]
  *
  * --tests <pattern>  selects tests by name or kind: script, lab or search
  * --only <pattern>   selects mutants by name
