@@ -107,5 +107,5 @@ test("a benchmark replaces a missing, partial or stale build, and so do overlapp
 test("a benchmark of this repository measures the built package", async () => {
   const { stdout } = await run(process.execPath, ["scripts/bench.mjs", "start", "--runs", "1"], { cwd: ROOT });
   expect(stdout).toMatch(/first commit ms/);
-  expect(stdout).toMatch(/package\W+built/);
+  expect(stdout).toMatch(/^flotilla +built /m);
 });
