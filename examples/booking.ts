@@ -1,7 +1,7 @@
 // A seat-booking service in three processes that share one directory. Kill any of them: nothing is lost or done twice.
 // It pays through a slow and unreliable mock provider. It has no authentication, so it listens only on this machine.
 //
-//   npx tsx examples/booking.ts [port] [milliseconds that a hold lasts] [share of the provider's requests that fail]
+//   node examples/booking.ts [port] [milliseconds that a hold lasts] [share of the provider's requests that fail]
 //   curl -N localhost:3000/shows/hamlet/live
 //   curl localhost:3000/shows/hamlet/hold --json '{"seat":"A7","customer":"ada"}'
 //   curl localhost:3000/shows/hamlet/buy --json '{"seat":"A7","customer":"ada","card":"visa"}' -H 'Idempotency-Key: 1'

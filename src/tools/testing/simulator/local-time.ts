@@ -45,7 +45,7 @@ const SOURCES: readonly Source[] = [
   ["Temporal.Now.%", temporalNow, ["timeZoneId"], () => true],
 ];
 
-/** Empty before Node.js 26, unless a polyfill provides it. */
+/** Empty in a build of Node.js without Temporal. */
 function temporalNow(): object {
   return (globalThis as { Temporal?: { Now?: object } }).Temporal?.Now ?? {};
 }
