@@ -23,15 +23,11 @@ export function isArchive(argument: string): boolean {
 /** Stops at the first one, since the log may have a million. */
 function hasNumberedFile(path: string): boolean {
   try {
-    const folder = opendirSync(path);
-    try {
-      for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
-        if (NUMBERED.test(entry.name)) return true;
-      }
-      return false;
-    } finally {
-      folder.closeSync();
+    using folder = opendirSync(path);
+    for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+      if (NUMBERED.test(entry.name)) return true;
     }
+    return false;
   } catch {
     // The command reports a path that it cannot use.
     return false;

@@ -127,8 +127,7 @@ export class Repairer {
       if (pauseMs > 0 || waitsFor !== undefined) this.#options.emit({ type: "repair", peer, stage: "done" });
     }
     for (const [root, peer] of due) {
-      const job = this.#jobs.get(root) ?? this.#newJob(peer);
-      this.#jobs.set(root, job);
+      const job = this.#jobs.getOrInsertComputed(root, () => this.#newJob(peer));
       if (this.#isBusy || job.isRunning || performance.now() < job.notBefore) continue;
       job.isRunning = true;
       void this.#attempt(job).finally(() => {

@@ -10,8 +10,7 @@ const tickers = new Map<number, { readonly timer: NodeJS.Timeout; readonly tasks
  */
 export function everyTick(periodMs: number, check: () => void): () => void {
   const task = () => check();
-  const ticker = tickers.get(periodMs) ?? startTicker(periodMs);
-  tickers.set(periodMs, ticker);
+  const ticker = tickers.getOrInsertComputed(periodMs, () => startTicker(periodMs));
   ticker.tasks.add(task);
   return () => {
     if (!ticker.tasks.delete(task) || ticker.tasks.size > 0) return;

@@ -45,11 +45,8 @@ export async function* showOverview(stored: StoredObjects, isJson: boolean): Asy
   // Work that falls due while the command reads is not overdue in the state that it shows.
   const overdue = await overdueWork(stored, stored.time ?? wallNow());
   const counts = new Map<string, { class: string; objects: number; pendingTimers: number; failedTimers: number }>();
-  const of = (name: string) => {
-    const found = counts.get(name) ?? { class: name, objects: 0, pendingTimers: 0, failedTimers: 0 };
-    counts.set(name, found);
-    return found;
-  };
+  const of = (name: string) =>
+    counts.getOrInsertComputed(name, () => ({ class: name, objects: 0, pendingTimers: 0, failedTimers: 0 }));
   for await (const names of objectNames(stored, "")) for (const name of names) of(classIn(name)).objects++;
   const failed: TimerLine[] = [];
   for await (const timer of timerLines(stored)) {

@@ -23,9 +23,7 @@ const feeds = new WeakMap<object, KeyFeeds>();
 
 /** The feeds that all clients of a cluster share. */
 export function feedsOf(cluster: object): KeyFeeds {
-  const found = feeds.get(cluster) ?? new KeyFeeds();
-  feeds.set(cluster, found);
-  return found;
+  return feeds.getOrInsertComputed(cluster, () => new KeyFeeds());
 }
 
 /** A feed for each route on which watches are waiting for an answer. */
@@ -44,8 +42,7 @@ export class KeyFeeds {
     place: WatchProgress,
     isIdle: boolean,
   ): Promise<Found | undefined> {
-    const shared = this.#routes.get(route) ?? { waiting: 0, feed: undefined };
-    this.#routes.set(route, shared);
+    const shared = this.#routes.getOrInsertComputed(route, () => ({ waiting: 0, feed: undefined }));
     shared.waiting++;
     try {
       let from = place;

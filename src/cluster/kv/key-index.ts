@@ -11,8 +11,8 @@ export class KeyIndex<Item extends { readonly wanted: Wanted }> {
 
   add(item: Item): void {
     const { length, text } = slotOf(item.wanted);
-    const byText = this.#items.get(length) ?? new Map<string, Set<Item>>();
-    this.#items.set(length, byText.set(text, (byText.get(text) ?? new Set<Item>()).add(item)));
+    const byText = this.#items.getOrInsertComputed(length, () => new Map());
+    byText.getOrInsertComputed(text, () => new Set()).add(item);
   }
 
   delete(item: Item): void {

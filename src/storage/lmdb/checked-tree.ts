@@ -128,7 +128,7 @@ export class CheckedTree {
     if (!this.#check(record, this)) {
       throw damaged(`record ${index} on page ${page.number} of ${this.#tree.name} fails its checksum`);
     }
-    if (isLong) passed.set(page, (passed.get(page) ?? new Set<number>()).add(index));
+    if (isLong) passed.getOrInsertComputed(page, () => new Set()).add(index);
   }
 
   /**
@@ -148,13 +148,12 @@ export class CheckedTree {
       if (place === undefined) return;
       const { page, index } = place;
       const isEntered = !leaves.has(page.number);
-      const leaf = leaves.get(page.number) ?? {
+      const leaf = leaves.getOrInsertComputed(page.number, () => ({
         key: change.key,
         fill: page.fill,
         hasRemoval: false,
         freeBytes: page.freeBytes,
-      };
-      leaves.set(page.number, leaf);
+      }));
       // Any other change can split the leaf, and leave a part of any size.
       if (change.value === undefined) leaf.hasRemoval = true;
       else leaf.fill = 0;

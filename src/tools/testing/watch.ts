@@ -150,8 +150,7 @@ export class ClusterWatch {
    * Records that `peer` leads in `term`. The cluster has failed if another peer does too (Election Safety, Figure 3).
    */
   leads(peer: PeerId, term: number): void {
-    const leader = this.#leaders.get(term) ?? peer;
-    this.#leaders.set(term, leader);
+    const leader = this.#leaders.getOrInsert(term, peer);
     if (leader !== peer) this.fail(new LabError(`Both ${leader} and ${peer} were elected in term ${term}.`));
   }
 

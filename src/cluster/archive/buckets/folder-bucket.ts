@@ -48,8 +48,7 @@ export class FolderBucket implements Bucket {
   /** @param path an absolute path. */
   constructor(path: string, stallMs = STALL_MS) {
     this.url = path;
-    this.#queue = queues.get(path) ?? new FileQueue(stallMs);
-    queues.set(path, this.#queue);
+    this.#queue = queues.getOrInsertComputed(path, () => new FileQueue(stallMs));
   }
 
   get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {

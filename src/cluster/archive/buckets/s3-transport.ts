@@ -33,8 +33,7 @@ export class Transport {
     const proxy = proxyFor(request);
     this.proxy = proxy;
     const key = `${request.protocol} ${proxy}`;
-    const handler = this.#handlers.get(key) ?? this.#createHandler(request.protocol, proxy);
-    this.#handlers.set(key, handler);
+    const handler = this.#handlers.getOrInsertComputed(key, () => this.#createHandler(request.protocol, proxy));
     return (await handler).handle(request, options);
   }
 

@@ -21,8 +21,7 @@ export class FairQueue<Item> {
 
   /** @returns the item that was dropped to stay within the capacity: the oldest of the longest subqueue. */
   add(name: string, item: Item): Item | undefined {
-    const subqueue = this.#subqueues.get(name) ?? { items: [], takesNewest: false };
-    this.#subqueues.set(name, subqueue);
+    const subqueue = this.#subqueues.getOrInsertComputed(name, () => ({ items: [], takesNewest: false }));
     subqueue.items.push(item);
     if (++this.#size <= this.#capacity) return undefined;
     const [longest] = [...this.#subqueues].reduce((one, other) =>

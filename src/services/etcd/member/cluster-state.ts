@@ -31,8 +31,7 @@ export class ClusterState {
 
   /** Returns the state for a further server of the cluster, which must {@link release} it once. */
   static acquire(supervisor: Supervisor): ClusterState {
-    const state = ClusterState.#served.get(supervisor) ?? new ClusterState(supervisor);
-    ClusterState.#served.set(supervisor, state);
+    const state = ClusterState.#served.getOrInsertComputed(supervisor, () => new ClusterState(supervisor));
     state.#servers++;
     return state;
   }

@@ -18,7 +18,7 @@ export class TimerWheel<Item> {
   set(item: Item, dueAt: number): void {
     this.delete(item);
     const slot = Math.max(this.#next, Math.ceil(dueAt / this.#slotMs));
-    this.#slots.set(slot, (this.#slots.get(slot) ?? new Set<Item>()).add(item));
+    this.#slots.getOrInsertComputed(slot, () => new Set()).add(item);
     this.#slotOf.set(item, slot);
   }
 

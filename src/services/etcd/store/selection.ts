@@ -46,8 +46,7 @@ const sortedRanges = new WeakMap<IndexReader, Map<string, readonly Version[]>>()
 
 /** The versions that pass the filters, sorted by something other than the key. Ties are in key order. */
 export function* sorted(view: View, range: Request, { revision, change }: Position): Steps<readonly Version[]> {
-  const known = sortedRanges.get(view.index) ?? new Map<string, readonly Version[]>();
-  sortedRanges.set(view.index, known);
+  const known = sortedRanges.getOrInsertComputed(view.index, () => new Map<string, readonly Version[]>());
   const name = encode("RangePageRequest", { range, revision, change }).toString("latin1");
   const versions = known.get(name) ?? (yield* sort(view, range, { revision, change }));
   // The first in the map is the least recently used.

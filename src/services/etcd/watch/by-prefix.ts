@@ -13,8 +13,8 @@ export class ByPrefix<Item extends { readonly interest: KeyRange }> {
 
   add(item: Item): void {
     const prefix = prefixOf(item.interest);
-    const prefixes = this.#lengths.get(prefix.length) ?? new Map<string, Set<Item>>();
-    this.#lengths.set(prefix.length, prefixes.set(prefix, (prefixes.get(prefix) ?? new Set()).add(item)));
+    const prefixes = this.#lengths.getOrInsertComputed(prefix.length, () => new Map());
+    prefixes.getOrInsertComputed(prefix, () => new Set()).add(item);
     this.#positions.set(item, this.#added++);
   }
 

@@ -19,7 +19,7 @@ export class LiveWatchers<Watcher extends { readonly interest: Interest }> {
     this.all.add(watcher);
     if (prev_kv) this.#withPrevious++;
     if (range_end !== "") this.#ofRanges.add(watcher);
-    else this.#ofKeys.set(key, (this.#ofKeys.get(key) ?? new Set()).add(watcher));
+    else this.#ofKeys.getOrInsertComputed(key, () => new Set()).add(watcher);
   }
 
   delete(watcher: Watcher): void {

@@ -12,8 +12,7 @@ export function revealedLogs(rows: readonly Row[]): LogChange[][] {
   return rows.map(({ event, request, peer }) => {
     if (peer === undefined) return [];
     const changes: LogChange[] = [];
-    const terms = logs.get(peer) ?? [];
-    logs.set(peer, terms);
+    const terms = logs.getOrInsert(peer, []);
     const removeFrom = (index: number) => {
       if (index >= terms.length) return;
       terms.length = index;

@@ -111,11 +111,7 @@ class States {
 
   add(state: unknown): number {
     const key = this.#keyOf(state);
-    const known = this.#numbers.get(key);
-    if (known !== undefined) return known;
-    const number = this.#states.push(state) - 1;
-    this.#numbers.set(key, number);
-    return number;
+    return this.#numbers.getOrInsertComputed(key, () => this.#states.push(state) - 1);
   }
 
   at(number: number): unknown {

@@ -17,8 +17,7 @@ export class ClusterSafety {
   /** A vote was sent. Across all its incarnations, a peer votes for only one candidate in a term. */
   voted(voter: string, term: number, candidate: string): void {
     const key = `${voter} ${term}`;
-    const before = this.#votes.get(key) ?? candidate;
-    this.#votes.set(key, before);
+    const before = this.#votes.getOrInsert(key, candidate);
     demand(before === candidate, "oneVote", () => `it has voted for ${before} and for ${candidate} in term ${term}`);
   }
 

@@ -189,8 +189,7 @@ class Player {
   }
 
   #enqueue(clerk: number, input: Input): void {
-    const queue = this.#queues.get(clerk) ?? { length: 0, done: Promise.resolve() };
-    this.#queues.set(clerk, queue);
+    const queue = this.#queues.getOrInsertComputed(clerk, () => ({ length: 0, done: Promise.resolve() }));
     if (queue.length === MAX_QUEUED) return;
     queue.length++;
     queue.done = queue.done.then(async () => {

@@ -102,11 +102,7 @@ export class Checker {
 
   /** Checks a process. Must be called after anything that may have changed its visible state. */
   observe(subject: Subject): void {
-    let monotone = this.#monotone.get(subject);
-    if (monotone === undefined) {
-      monotone = new Monotone();
-      this.#monotone.set(subject, monotone);
-    }
+    const monotone = this.#monotone.getOrInsertComputed(subject, () => new Monotone());
     // This runs at every step of every process, and usually nothing has changed.
     if (monotone.hasChanged(subject)) this.#try(() => this.#observe(subject, monotone));
   }
