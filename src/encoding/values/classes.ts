@@ -27,6 +27,8 @@ export type Contents = "in fields" | "maybe outside";
 export class Classes {
   /** While it is set, it gets each instance that is decoded field by field. */
   onDecoded: ((instance: object) => void) | undefined;
+  /** While it is set, it gets each instance that is encoded field by field, with its listed name. It may throw. */
+  onEncoded: ((instance: object, name: string) => void) | undefined;
   /** By name. It lacks the classes of which nothing is known. */
   readonly contents: ReadonlyMap<string, Contents>;
   readonly #prototypes = new Map<string, object>();

@@ -105,6 +105,7 @@ export abstract class Encoder {
     if (name !== undefined) {
       const fields = this.#fields(value, depth, links, false);
       checkContents(value, name, fields, this.#classes);
+      this.#classes.onEncoded?.(value, name);
       return { $: "instance", class: name, of: fields };
     }
     if (!isObjectPrototype(prototype)) {

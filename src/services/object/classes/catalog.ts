@@ -41,6 +41,7 @@ function entryOf(name: string, source: unknown): [string, ObjectClass] {
 /** @param name its name in the catalog. */
 export function describeClass(name: string, loaded: ObjectClass): Description {
   const { version, compatibleSince, methods, reads, classes, indexes, history, fields, constructed } = loaded;
+  const { listed, getterIndexes, records } = loaded;
   const mistakes = doubtsOf(name, loaded);
   return {
     version,
@@ -48,10 +49,13 @@ export function describeClass(name: string, loaded: ObjectClass): Description {
     methods: [...methods.keys()],
     reads,
     classes,
+    listed,
     indexes,
+    getterIndexes,
     history,
     fields,
     constructed,
+    records,
     mistakes,
   };
 }

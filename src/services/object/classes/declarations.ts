@@ -3,7 +3,7 @@ import { keptOutside } from "../../../encoding/classes/static-classes.ts";
 import { SINGLETON } from "../common/object-names.ts";
 import type { ObjectClass } from "./class-definition.ts";
 import { readHistorySetting, staticHistoryOf } from "./history-setting.ts";
-import { mistakesOfIndexes } from "./mistakes.ts";
+import { mistakeOfGetter, mistakesOfIndexes } from "./mistakes.ts";
 import { declaresIndexes, doubtfulStatics, ignoredStatics } from "./statics.ts";
 
 /**
@@ -13,6 +13,8 @@ import { declaresIndexes, doubtfulStatics, ignoredStatics } from "./statics.ts";
 export function checkDeclarations(className: string, loaded: ObjectClass): void {
   const problems = [...ignoredStatics(loaded), ...(className === SINGLETON ? onlyForOpen(loaded) : [])];
   const mistakes = [...problems.map(named(className, loaded)), ...mistakesOfIndexes(className, loaded)];
+  const ofGetter = mistakeOfGetter(className, loaded.sample ?? {}, loaded);
+  if (ofGetter !== undefined) mistakes.push(ofGetter);
   if (mistakes.length > 0) throw new RaftError("ERR_MACHINE_MODULE", mistakes.join("\n"));
 }
 

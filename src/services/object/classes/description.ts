@@ -5,7 +5,17 @@ import type { ObjectClass } from "./class-definition.ts";
 export interface Description
   extends Pick<
     ObjectClass,
-    "version" | "compatibleSince" | "reads" | "classes" | "indexes" | "history" | "fields" | "constructed"
+    | "version"
+    | "compatibleSince"
+    | "reads"
+    | "classes"
+    | "listed"
+    | "indexes"
+    | "getterIndexes"
+    | "history"
+    | "fields"
+    | "constructed"
+    | "records"
   > {
   readonly methods: readonly string[];
   /** Warnings about declarations that may be mistakes. */

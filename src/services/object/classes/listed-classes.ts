@@ -13,13 +13,23 @@ export interface ListedClass {
   readonly required: readonly string[];
 }
 
-/** Like `parseClasses`. @returns also, by prototype, what the source says about the classes without a codec. */
-export function readClasses(
-  declared: unknown,
-  refuse: (problem: string) => RaftError,
-): { classes: Classes; listed: ReadonlyMap<object, ListedClass> } {
+/** What `static classes` lists. */
+export interface Listing {
+  readonly classes: Classes;
+  /** By name, the classes without a codec. */
+  readonly listed: ReadonlyMap<string, ListedClass>;
+}
+
+/** Like `parseClasses`. @returns also what the source says about the classes without a codec. */
+export function readClasses(declared: unknown, refuse: (problem: string) => RaftError): Listing {
   const { classes, fieldwise } = parseClasses(declared, refuse);
-  return { classes, listed: new Map(fieldwise.map((entry) => [entry.Class.prototype, listedClassOf(entry)])) };
+  return { classes, listed: new Map(fieldwise.map((entry) => [entry.name, listedClassOf(entry)])) };
+}
+
+/** The class of an instance, if it is stored field by field. */
+export function listedOf(instance: object, { classes, listed }: Listing): ListedClass | undefined {
+  const name = classes.nameOf(Object.getPrototypeOf(instance));
+  return name === undefined ? undefined : listed.get(name);
 }
 
 function listedClassOf({ name, Class, optional }: FieldwiseEntry): ListedClass {

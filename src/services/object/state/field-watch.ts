@@ -5,10 +5,12 @@ import { watches } from "../../../encoding/values/watched.ts";
 /** Called each time before the method gets the object that a field held at first. It may throw. */
 type OnObtain = (field: string, value: object) => void;
 
-/** Replaces some fields by accessors while a method runs, to see which of them it assigns, and which objects it obtains. */
+/** Replaces some fields by accessors while a method runs, to see which of them it reads and assigns, and which objects it obtains. */
 export class FieldWatch {
   /** Fields that were added or redefined are included once `during` has returned. */
   readonly assigned = new Set<string>();
+  /** The fields whose value the method has read. */
+  readonly read = new Set<string>();
   readonly #instance: object;
   readonly #fields: readonly string[];
   readonly #onObtain: OnObtain | undefined;
@@ -69,6 +71,7 @@ export class FieldWatch {
     const [instance, assigned] = [this.#instance, this.assigned];
     const get = () => {
       const value = this.#read(original);
+      this.read.add(field);
       if (isObject(value) && !assigned.has(field)) this.#onObtain?.(field, value);
       return value;
     };

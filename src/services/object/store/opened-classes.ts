@@ -1,11 +1,20 @@
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { openedClassesKey } from "./keys.ts";
 
-// The fields with which each version of a class was opened; see serving/renames.ts. Layouts cannot tell that: a release that
+// The fields with which each version of a class was opened; see serving/class-changes.ts. Layouts cannot tell that: a release that
 // writes nothing has none, and `migrateAll` removes those to which a rollback returns.
 
-/** A class as a process opens it. */
-export type OpenedClass = readonly [className: string, version: number, fields: readonly string[]];
+/** A class as a process opens it. It has `traits` from format 18 on. */
+export type OpenedClass = readonly [className: string, version: number, fields: readonly string[], traits?: Traits];
+
+/** What else a later release is compared with. */
+export interface Traits {
+  /** The keys that the records in the initial values have had, by path. */
+  readonly records: readonly (readonly [path: string, keys: readonly string[]])[];
+  /** What the stored objects were found to satisfy; see serving/unloadable.ts. */
+  readonly demands: readonly string[];
+  readonly methods: readonly string[];
+}
 
 /** The classes that were opened under one name and version. */
 export interface OpenedClasses {
@@ -13,6 +22,8 @@ export interface OpenedClasses {
   readonly known: readonly (readonly string[])[];
   /** The position of the one that was opened last; -1 if there is none. */
   readonly last: number;
+  /** Those of the last one that had any. */
+  readonly traits?: Traits;
 }
 
 export function openedClassesIn(state: StateReader, className: string, version: number): OpenedClasses {
@@ -20,8 +31,9 @@ export function openedClassesIn(state: StateReader, className: string, version: 
   return text === undefined ? { known: [], last: -1 } : JSON.parse(text);
 }
 
-export function recordOpened(state: StateWriter, [className, version, fields]: OpenedClass): void {
-  const opened = withOpened(openedClassesIn(state, className, version), fields);
+export function recordOpened(state: StateWriter, [className, version, fields, traits]: OpenedClass): void {
+  const before = openedClassesIn(state, className, version);
+  const opened = { ...before, ...withOpened(before, fields), ...(traits && { traits }) };
   state.put(openedClassesKey(className, version), JSON.stringify(opened));
 }
 

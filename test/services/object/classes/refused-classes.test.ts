@@ -30,11 +30,14 @@ test.each([
 test("a stored field that hides a method is refused", async () => {
   const { deploy } = releases();
   await (await deploy(evaluate("class { total = 0; run() { this.total++; } }"))).run();
-  const next = await deploy(evaluate("class { total() {} run() { this.total(); } }"));
-  await expect(next.run()).rejects.toThrow("the stored field total hides the method");
+  const next = deploy(evaluate("class { total() {} run() { this.total(); } }"));
+  await expect(next).rejects.toThrow("the stored field total hides the method");
 });
 
-/** Stores a line in the object "1", and none in "2". @returns the objects under a release with another entry. */
+/**
+ * Stores a line in the object "1", and none in "2". That happens after the start, which would otherwise be refused.
+ * @returns the objects under a release with another entry.
+ */
 async function withLine(entry: string, options = {}, members = "") {
   const { open } = releases();
   const orderOf = (Line: string) =>
@@ -42,8 +45,9 @@ async function withLine(entry: string, options = {}, members = "") {
       add(count) { if (count) this.lines.push(new this.constructor.classes.Line()); this.edited = true; }
       count() { return this.lines.length; } }`;
   const { Thing } = await open(evaluate(orderOf("class { price = 1 }")));
+  const next = await open(evaluate(orderOf(entry), options));
   await Promise.all([Thing.get("1").add(1), Thing.get("2").add(0)]);
-  return (await open(evaluate(orderOf(entry), options))).Thing;
+  return next.Thing;
 }
 
 test.each([

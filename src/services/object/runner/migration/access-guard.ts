@@ -6,6 +6,7 @@ import { objectsOf } from "../../state/detach.ts";
 import { isConstant, LinkingEncoder } from "../../state/exact-copy.ts";
 import { FieldWatch } from "../../state/field-watch.ts";
 import type { Fields } from "../../state/properties.ts";
+import { earlyReadsOf } from "./early-reads.ts";
 import { observeOld } from "./old.ts";
 import { readsOfOld } from "./reads-of-old.ts";
 
@@ -19,7 +20,7 @@ import { readsOfOld } from "./reads-of-old.ts";
  * 2. It changes an object of `old` that `this` holds too: in its unassigned field, or in an assigned one when `old` is
  *    read again.
  * 3. The object skips a version, and `old.x` is read after `this.x` has changed. An object that had stopped at the
- *    version in between would have the changed value in `old`.
+ *    version in between would have the changed value in `old`. A destructured `x` is read where it is used.
  *
  * Only the objects of the fields are compared by identity, and not their parts: `this.items.indexOf(old.selected)` is legal.
  */
@@ -84,7 +85,9 @@ export class AccessGuard {
       close();
     }
     if (this.#refusal !== undefined) throw this.#refusal;
-    const { instance, movable } = this.#start;
+    const { instance, movable, skipsVersion } = this.#start;
+    for (const field of skipsVersion ? earlyReadsOf(Object.getPrototypeOf(instance)) : [])
+      if (this.#hasChanged(field)) this.#refuse(staleVariable(field));
     for (const field of movable)
       if (this.reads.has(field) && this.#isUnassigned(field)) Reflect.deleteProperty(instance, field);
     this.#checkStoredOld(old);
@@ -188,6 +191,12 @@ function changedKept(field: string): string {
 function changedAssigned(field: string, holder: string): string {
   const advice = `read only this.${holder} after the assignment, or write \`this.${holder} = structuredClone(old.${field})\``;
   return `it changes old.${field}, which this.${holder} holds too, and reads it from \`old\` again: ${advice}. ${OWN_CLASSES}`;
+}
+
+function staleVariable(field: string): string {
+  const problem = `it destructures ${field} from \`old\`, and uses it after a step has changed this.${field}`;
+  const advice = `read old.${field} in the first step that needs it, and this.${field} in later ones`;
+  return `${problem}, in an object that skips a version: ${advice}`;
 }
 
 function staleRead(field: string): string {

@@ -22,22 +22,32 @@ const cache = new WeakMap<object, ReadsOfOld>();
 export function readsOfOld(prototype: object | null): ReadsOfOld {
   if (prototype === null) return { names: new Set(), isComplete: true };
   const base = Object.getPrototypeOf(prototype);
-  const own = Object.getOwnPropertyDescriptor(prototype, "migrate");
-  if (own === undefined) return readsOfOld(base);
-  const reads = cache.get(prototype) ?? scan(typeof own.value === "function" ? sourceOf(own.value) : "", base);
-  cache.set(prototype, reads);
-  return reads;
+  if (!Object.hasOwn(prototype, "migrate")) return readsOfOld(base);
+  return cache.getOrInsertComputed(prototype, () => scan(migrateOf(prototype), base));
 }
 
-function scan(source: string, base: object | null): ReadsOfOld {
-  const reads = { names: new Set<string>(), isComplete: true };
-  const nodes = new Map<AnyNode, AnyNode | undefined>();
+type Code = Extract<AnyNode, { params: unknown }>;
+
+/** The syntax tree of a prototype's own `migrate`; undefined if it has none, or that cannot be parsed. */
+export function migrateOf(prototype: object): Code | undefined {
+  const method = Object.getOwnPropertyDescriptor(prototype, "migrate")?.value;
+  const source = typeof method === "function" ? sourceOf(method) : "";
   const root = parseExpression(`(${source})`) ?? parseExpression(`({${source}})`);
-  if (root !== undefined) nodes.set(root, undefined);
+  const nodes: AnyNode[] = root === undefined ? [] : [root];
+  // The loop also visits the nodes that it adds.
+  for (const node of nodes) {
+    if ("params" in node) return node;
+    nodes.push(...childrenOf(node));
+  }
+  return undefined;
+}
+
+function scan(code: Code | undefined, base: object | null): ReadsOfOld {
+  const reads = { names: new Set<string>(), isComplete: true };
+  if (code === undefined) return { ...reads, isComplete: false };
+  const nodes = new Map<AnyNode, AnyNode | undefined>([[code, undefined]]);
   // The loop also visits the nodes that it adds. Each maps to its parent.
   for (const node of nodes.keys()) for (const child of childrenOf(node)) nodes.set(child, node);
-  const code = [...nodes.keys()].find((node) => "params" in node);
-  if (code === undefined) return { ...reads, isComplete: false };
   const aliases = new Set<Identifier>();
 
   /** Follows `old` into a parameter or a variable. @returns whether all reads from there are known. */
@@ -90,7 +100,7 @@ function isAnd(node: AnyNode): boolean {
 }
 
 /** The uses of a variable below a node, and perhaps those of others with its name. Minifiers reuse names. */
-function referencesTo(variable: Identifier, node: AnyNode): AnyNode[] {
+export function referencesTo(variable: Identifier, node: AnyNode): AnyNode[] {
   if (node.type === "Identifier") return node !== variable && node.name === variable.name ? [node] : [];
   const children = childrenOf(node);
   const declarations = "params" in node ? node.params : children.filter(({ type }) => type === "VariableDeclaration");

@@ -1,0 +1,310 @@
+import { transformSync } from "esbuild";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { RECORD_OPENED } from "../../../../src/services/object/store/protocol.ts";
+import { MemoryCluster } from "../memory-cluster.ts";
+import type { Any } from "../migrations/deploy.ts";
+
+// Changes of a class that cannot be right, and similar ones that are.
+
+/** `run` calls a function on the instance, so that the class's source does not show what a call does. */
+function classOf(members: string, options = {}): Any {
+  const source = `var Class = class { edits = 0; ${members}
+    edit() { return ++this.edits; }
+    view() { return { ...this }; }
+    run(code) { new Function("Line", code).call(this, this.constructor.classes?.Line); this.edits++; } }`;
+  return new Function(`${transformSync(source, options).code}; return Class`)();
+}
+
+function start() {
+  const cluster = new MemoryCluster();
+  onTestFinished(() => cluster.store.stop());
+  const open = async (members: string, options = {}, name = "Thing"): Promise<Any> =>
+    Reflect.get(await cluster.openMany({ [name]: classOf(members) }, options), name);
+  const deploy = async (members: string, options = {}): Promise<Any> => (await open(members, options)).get("1");
+  /** Opens a class as format 17 did. */
+  async function deployEarlier(members: string, name?: string): Promise<Any> {
+    const propose = cluster.store.propose.bind(cluster.store);
+    const earlier = vi
+      .spyOn(cluster.store, "propose")
+      .mockImplementation((command: Any) =>
+        propose(
+          command[0] === RECORD_OPENED ? [RECORD_OPENED, command[1].map((one: Any) => one.slice(0, 3))] : command,
+        ),
+      );
+    return (await open(members, {}, name).finally(() => earlier.mockRestore())).get("1");
+  }
+  /** How many requests for stored rows a start makes. */
+  async function scansOf(members: string): Promise<number> {
+    const read = vi.spyOn(cluster.store, "read");
+    await open(members);
+    const { length } = read.mock.calls.filter(([query]: Any) => query.ask === "records");
+    read.mockRestore();
+    return length;
+  }
+  return { cluster, open, deploy, deployEarlier, scansOf };
+}
+
+const refusal = (message: RegExp) => ({ code: "ERR_MACHINE_MODULE", message: expect.stringMatching(message) });
+const PADDING = "this.padding = 'x'.repeat(5000);";
+
+describe("a key that is added to a record", () => {
+  test.each([
+    ["{ views: 0 }", "{ views: 0, likes: 0 }"],
+    ["{ views: 0 }", "{ likes: 0 }"],
+    ["{}", "{ tags: [] }"],
+    ["{ day: { views: 0 } }", "{ day: { views: 0, note: null } }"],
+    ["Object.freeze({ views: 0 })", "Object.freeze({ views: 0, likes: 0 })"],
+  ])("is refused with a migration that works: %s to %s", async (before, after) => {
+    const { cluster, deploy } = start();
+    await (await deploy(`stats = ${before};`)).run(PADDING);
+    const { logBytes } = cluster;
+    const error = await deploy(`stats = ${after};`).catch((thrown) => thrown);
+    expect(error).toMatchObject(refusal(/Thing has gained stats\./));
+    expect(cluster.logBytes).toBe(logBytes);
+    const advised = Array.from(error.message.matchAll(/`(.*?)`/g), ([, code]: Any) => `${code};`).join("");
+    const { stats } = await (await deploy(`stats = ${after}; ${advised}`)).view();
+    expect(stats).toMatchObject(new Function(`return ${after}`)());
+  });
+
+  test.each([
+    ["[{ score: 0 }]", "[{ score: 0, lives: 3 }]", /players\[at\]\.lives/],
+    ["new Map([[1, { score: 0 }]])", "new Map([[1, { score: 0, lives: 3 }]])", /players\.get\(key\)\.lives/],
+  ])("is refused in %s", async (before, after, path) => {
+    const { deploy } = start();
+    await (await deploy(`players = ${before};`)).edit();
+    await expect(deploy(`players = ${after};`)).rejects.toThrow(path);
+  });
+
+  test("is refused by replicate", async () => {
+    const { cluster } = start();
+    await cluster.open(classOf("stats = { views: 0 };"));
+    await expect(cluster.open(classOf("stats = { views: 0, likes: 0 };"))).rejects.toThrow("stats.likes");
+  });
+
+  test.each([
+    [
+      "a record that a method has replaced",
+      "{ kind: 1, tries: 0 }",
+      "this.value = { kind: 2 }",
+      "{ kind: 1, tries: 0 }",
+    ],
+    ["a key that all objects have", "{ views: 0 }", "this.value.likes = 1", "{ views: 0, likes: 0 }"],
+    ["a key without a value", "{ views: 0 }", "", "{ views: 0, note: undefined }"],
+    ["a record in place of null", "null", "", "{ views: 0 }"],
+    ["a date as the key", "{ '2027-01-01': 0 }", "", "{ '2027-01-02': 0 }"],
+    ["a random key", "{ ['k' + Math.random().toString(36).slice(2)]: 0 }", "", undefined],
+    ["another element", "[{ days: 1 }]", "", "[{ weeks: 1 }, { days: 1 }]"],
+    ["a cycle", "((one) => Object.assign(one, { self: one, all: [one, one] }))({})", "", undefined],
+  ])("accepts %s", async (_, before, code, after = before) => {
+    const { deploy } = start();
+    await (await deploy(`value = ${before};`)).run(code);
+    expect(await (await deploy(`value = ${after}; other = 0;`)).edit()).toBe(2);
+  });
+
+  test("accepts a rollback, and objects whose class was not recorded", async () => {
+    const { deploy, deployEarlier } = start();
+    await (await deployEarlier("stats = { views: 0, likes: 0 };")).run("this.stats = { views: 1 }");
+    for (const keys of ["views: 0, likes: 0", "views: 0", "views: 0, likes: 0"]) await deploy(`stats = { ${keys} };`);
+    await expect(deploy("stats = { views: 0, shares: 0 };")).rejects.toThrow("stats.shares");
+  });
+});
+
+const listing = (members: string, rest = "") => `static classes = { Line: class { ${members} } }; line = null; ${rest}`;
+
+describe("a class whose stored objects cannot be loaded", () => {
+  test.each([
+    [listing("price = 1; note = '';", "total = 0;"), /Thing '2' cannot be loaded.*Line lacks the field note.*optional/],
+    [listing("get price() { return 1; }", "total = 0;"), /Line\.price hides the getter/],
+    [listing("price() {}", "total = 0;"), /Line\.price hides the method/],
+    [listing("price = 1;", "get total() { return 1; }"), /total hides the getter/],
+    [listing("price = 1;", "total = 0; static version = 1;"), /version 0, but this is version 1.*migrate/],
+  ])("is refused: %s", async (members, message) => {
+    for (const padding of ["", PADDING]) {
+      const { open } = start();
+      const things = await open(listing("price = 1;", "total = 0;"));
+      await things.get("1").edit();
+      await things.get("2").run(`this.line = new Map([[1, new Line()]]); ${padding}`);
+      for (const _ of "12") await expect(open(members)).rejects.toMatchObject(refusal(message));
+      expect(await (await open(members, { readOnly: true })).exists("2")).toBe(true);
+    }
+  });
+
+  test("is accepted if no object has such an instance, and its objects are read only for a new demand", async () => {
+    const { deploy, scansOf } = start();
+    await (await deploy(listing("price = 1;"))).edit();
+    expect(await scansOf(listing("price = 1; note = '';"))).toBeGreaterThan(0);
+    expect(await scansOf(listing("price = 1; note = ''; text() {}", "added = 0; more() {}"))).toBe(0);
+    expect(await scansOf(listing("price = 1; tax = 0;", "static version = 1; migrate() {}"))).toBe(0);
+  });
+
+  test("names the way out for an instance that an earlier format has stored without a field", async () => {
+    const { deploy, deployEarlier } = start();
+    const lenient = "static classes = { Line: { class: class { price = 1; }, optional: ['price'] } }; line = null;";
+    await (await deployEarlier(lenient)).run("this.line = new Line(); delete this.line.price");
+    await expect(deploy(listing("price = 1;"))).rejects.toThrow('optional: ["price"]');
+    expect(await (await deploy(lenient)).edit()).toBe(2);
+  });
+});
+
+describe("unchanged code cannot store what it would not load", () => {
+  test.each([
+    ["delete this.line.price", /lacks the field price.*optional: \["price"\]/],
+    ["this.line = [Object.create(Line.prototype)]", /lacks the field price/],
+    ["this.line.text = 'a'", /field text hides the method/],
+  ])("%s", async (code, message) => {
+    for (const padding of ["", PADDING]) {
+      const { deploy } = start();
+      const members = listing("price = 1; text() {}");
+      const thing = await deploy(members);
+      await thing.run(`this.line = new Line(); ${padding}`);
+      await expect(thing.run(code)).rejects.toThrow(message);
+      await thing.run("delete this.line.price; this.line.price = 2");
+      expect(await (await deploy(members)).view()).toMatchObject({ edits: 2, line: { price: 2 } });
+    }
+  });
+
+  test("nor can a migration or an initial value", async () => {
+    const { deploy } = start();
+    await (await deploy(listing("price = 1;"))).run("this.line = new Line()");
+    const migrating = "static version = 1; migrate() { Reflect.deleteProperty(this.line, 'price'); }";
+    for (const rest of ["other = Object.create(this.constructor.classes.Line.prototype);", migrating])
+      await expect((await deploy(listing("price = 1;", rest))).view()).rejects.toThrow("lacks the field price");
+    expect(await (await deploy(listing("price = 1;"))).edit()).toBe(2);
+  });
+});
+
+describe("a class under a new name", () => {
+  test("is refused, until both have been opened together", async () => {
+    const { cluster, open, deployEarlier } = start();
+    await (await deployEarlier("count = 0;", "Account0")).edit();
+    await (await deployEarlier("other = 0;", "Account")).edit();
+    await expect(open("count = 0;", {}, "Wallet")).rejects.toMatchObject(refusal(/open\(\{ Account0: Wallet \}\)/));
+    await cluster.openMany({ Account0: classOf("count = 0;"), Wallet: classOf("count = 0;") });
+    expect(await (await open("count = 0;", {}, "Wallet")).get("1").edit()).toBe(1);
+  });
+
+  test("is accepted if the other one has no objects, other fields or other methods", async () => {
+    const { cluster, open } = start();
+    await open("count = 0;", {}, "Unused");
+    await (await open("count = 0;", {}, "Account")).get("1").edit();
+    await open("total = 0;", {}, "Wallet");
+    class Counter {
+      edits = 0;
+      count = 0;
+      add() {}
+    }
+    expect(await (await cluster.openMany({ Counter })).Counter.exists("1")).toBe(false);
+  });
+});
+
+describe("a path that leads to a getter of a listed class", () => {
+  const PRICED = "cents = 1; get value() { return this.cents; }";
+  const INDEXED = "static indexes = { by: ['line.value'] };";
+  const GETTER = /'line\.value'.*value is a getter of Line.*\(cents\)/;
+
+  test("is refused in an index, as soon as the sample, a call or a stored object shows it", async () => {
+    const { deploy } = start();
+    const initial = "constructor() { this.line = new this.constructor.classes.Line(); }";
+    await expect(deploy(listing(PRICED, INDEXED + initial))).rejects.toMatchObject(refusal(GETTER));
+    const indexed = await deploy(listing(PRICED, INDEXED));
+    await expect(indexed.run("this.line = new Line()")).rejects.toMatchObject(refusal(GETTER));
+    expect(await indexed.view()).toEqual({ edits: 0, line: null });
+    await (await deploy(listing(PRICED))).run("this.line = new Line()");
+    await expect(deploy(listing(PRICED, INDEXED))).rejects.toMatchObject(refusal(GETTER));
+  });
+
+  test("is refused in a sum and in a filter", async () => {
+    const things = await start().open(listing(PRICED, "static indexes = { all: ['edits'] };"));
+    await things.get("1").edit();
+    expect(await things.sum("all", "line.value")).toBe(0);
+    await things.get("2").run("this.line = new Line()");
+    await expect(things.sum("all", "line.value")).rejects.toThrow(GETTER);
+    await expect(things.count("all", { filter: { "line.value": 1 } })).rejects.toThrow(GETTER);
+    expect(await things.sum("all", "line.cents")).toBe(1);
+  });
+
+  test("is not mistaken for the key of a record", async () => {
+    const things = await start().open(listing(PRICED, INDEXED));
+    await things.get("1").run("this.line = { value: 5 }; this.other = new Line()");
+    expect(await things.sum("by", "line.value")).toBe(5);
+  });
+});
+
+describe.each([false, true])("a destructured `old` in an object that skips a version (minified: %s)", (minify) => {
+  async function migrated(code: string, version = 2) {
+    const { cluster, deploy } = start();
+    await (await deploy("total = 10;")).edit();
+    const members = `static version = ${version}; total = 0; tax = 0; toCents() { this.total *= 100; } migrate${code}`;
+    const app: Any = await cluster.openMany({ Thing: classOf(members, { minify }) });
+    return app.Thing.get("1").view();
+  }
+
+  test.each([
+    "(from, { total }) { if (from < 1) this.total = total * 100; if (from < 2) this.tax = total / 5; }",
+    "(from, { total: sum = 0 } = {}) { if (from < 1) this.toCents(); if (from < 2) this.tax = sum / 5; }",
+    "(from, old) { const { total } = old; if (from < 1) this.total *= 100; this.tax = total / 5; }",
+    "(from, { total }) { switch (from) { case 0: this.total = total * 100; case 1: this.tax = total / 5; } }",
+  ])("is refused: %s", async (code) => {
+    await expect(migrated(code)).rejects.toThrow(/destructures total.*this\.total/);
+    expect(await migrated(code, 1)).toMatchObject({ total: 1000 });
+  });
+
+  test.each([
+    ["(from, { total }) { if (from < 1) this.total = total * 100; if (from < 2) this.tax = this.total / 5; }", 200],
+    ["(from, { total }) { if (from < 1) this.tax = 1; if (from < 2) { this.total = 0; this.tax += total; } }", 11],
+    ["(from, { total }) { if (from < 1) this.tax = total; if (from < 2) this.tax += total; }", 20],
+    ["(from, { total }) { this.total = total * 100; this.tax = total; }", 10],
+    ["(from, old) { if (from < 1) this.tax = 1; const { total } = old; this.total = 0; this.tax += total; }", 11],
+  ])("is accepted: %s", async (code, tax) => {
+    expect(await migrated(code)).toMatchObject({ tax });
+  });
+});
+
+describe("an initial value of an absent object that a call has read", () => {
+  const READ = "static indexes = { all: ['edits'] }; read() { return this.value; } count() { return this.edits; }";
+
+  test.each([
+    ["crypto.randomUUID()", ""],
+    ["crypto.randomUUID()", "static reads = ['read', 'count'];"],
+    ["Math.random() < 0.5", ""],
+    ["{ at: new Date(), bytes: crypto.getRandomValues(new Uint8Array(4)) }", ""],
+  ])("stays if it was drawn: %s %s", async (value, reads) => {
+    const { open } = start();
+    const things = await open(`value = ${value}; ${READ} ${reads}`);
+    await things.get("1").count();
+    expect(await things.exists("1")).toBe(false);
+    const [first, second] = await Promise.all([things.get("1").read(), things.get("1").read()]);
+    expect([second, (await things.fields("1")).value]).toEqual([first, first]);
+    expect(await things.count("all")).toBe(1);
+  });
+
+  test("stays if a read arrives while a commit is in flight", async () => {
+    const { cluster, open } = start();
+    const things = await open(`value = crypto.randomUUID(); ${READ} static reads = ['read', 'count'];`);
+    await things.get("1").count();
+    const { held, release } = cluster.holdNext();
+    const writing = things.get("2").edit();
+    await held;
+    const reading = things.get("1").read();
+    await new Promise(setImmediate);
+    release();
+    await writing;
+    expect(await reading).toBe((await things.fields("1")).value);
+  });
+
+  test.each(["new Date()", "Date.now()", "performance.now()", "new Date().toISOString()", "NaN", "{ list: [] }"])(
+    "creates nothing if it is %s",
+    async (value) => {
+      const things = await start().open(`value = ${value}; ${READ}`);
+      await things.get("1").read();
+      expect(await things.exists("1")).toBe(false);
+    },
+  );
+
+  test("is still answered in a read-only process", async () => {
+    const { open } = start();
+    const members = `value = crypto.randomUUID(); ${READ}`;
+    await open(members);
+    expect(await (await open(members, { readOnly: true })).get("1").read()).toHaveLength(36);
+  });
+});
