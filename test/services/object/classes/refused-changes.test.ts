@@ -140,7 +140,7 @@ describe("a class whose stored objects cannot be loaded", () => {
   test("names the way out for an instance that an earlier format has stored without a field", async () => {
     const { deploy, deployEarlier } = start();
     const lenient = "static classes = { Line: { class: class { price = 1; }, optional: ['price'] } }; line = null;";
-    await (await deployEarlier(lenient)).run("this.line = new Line(); delete this.line.price");
+    await (await deployEarlier(lenient)).run("this.line = new Line.class(); delete this.line.price");
     await expect(deploy(listing("price = 1;"))).rejects.toThrow('optional: ["price"]');
     expect(await (await deploy(lenient)).edit()).toBe(2);
   });

@@ -129,6 +129,8 @@ export class History {
           ? oracle.outcome({ release, readOnly }, ["load", ""]).error
           : Object.keys(release.indexes).some((name) => oracle.conflicts(release, name));
       if ((oracle.objects.size > 0 && mayRename(release, subject.opened)) || isRefused()) refused = subject;
+      // A start reads the objects only if the last class of its version has lacked the getter.
+      if (actual.error && !readOnly && !this.#plan.isSingle && hidesGetter(subject, release)) refused = subject;
     }
     if (actual.error !== (refused && REFUSED))
       (refused ?? this.#subjects[0]).fail(`the start differs: ${show(actual)}`);
@@ -221,8 +223,9 @@ export class History {
 
   /** The latest release does all pending work, and everything is compared. */
   async #finish(): Promise<void> {
-    for (const { draw, latest, opened, releases } of this.#subjects) {
-      if (mayRename(latest, opened)) releases.push(changed(draw, latest, "raise"));
+    for (const subject of this.#subjects) {
+      const { draw, latest, opened, releases } = subject;
+      if (mayRename(latest, opened) || hidesGetter(subject, latest)) releases.push(changed(draw, latest, "raise"));
     }
     if (this.#plan.isSingle) {
       await this.#start(0, this.#latest());
@@ -238,6 +241,12 @@ export class History {
       if (server) for (const name of subject.oracle.indexes.keys()) await checkQuery(subject, server, name);
     }
   }
+}
+
+/** Whether an object of the release's version has a field with the name of one of its getters. */
+function hidesGetter({ oracle }: Subject, { version, members }: Release): boolean {
+  const isGetter = (name: string) => members[name] === "getter";
+  return oracle.objects.values().some((stored) => stored.version === version && Object.keys(stored.fields).some(isGetter));
 }
 
 /** A new release, an earlier one, or a hotfix that adds a field to an earlier one. */

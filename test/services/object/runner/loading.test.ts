@@ -9,7 +9,7 @@ function classesOf() {
     favourite = this.cards[0] as { balance: number };
     notes = new Map<number, string>();
     constructor(id: string) {
-      counts.loads.set(id, (counts.loads.get(id) ?? 0) + 1);
+      if (id !== "sample") counts.loads.set(id, (counts.loads.get(id) ?? 0) + 1);
     }
     fill(notes: number): void {
       while (this.notes.size < notes) this.notes.set(this.notes.size, "x".repeat(1_000));
