@@ -228,6 +228,7 @@ recipe(
   async (code, original) => {
     const { Order, Original } = await evaluate(code + original, "{ Order, Original }");
     Original.version = 1;
+    Original.prototype.migrate = () => {};
     Order.prototype.due = function () {
       return `${this.total} ${this.currency}`;
     };

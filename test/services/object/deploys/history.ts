@@ -246,7 +246,9 @@ export class History {
 /** Whether an object of the release's version has a field with the name of one of its getters. */
 function hidesGetter({ oracle }: Subject, { version, members }: Release): boolean {
   const isGetter = (name: string) => members[name] === "getter";
-  return oracle.objects.values().some((stored) => stored.version === version && Object.keys(stored.fields).some(isGetter));
+  return oracle.objects
+    .values()
+    .some((stored) => stored.version === version && Object.keys(stored.fields).some(isGetter));
 }
 
 /** A new release, an earlier one, or a hotfix that adds a field to an earlier one. */
