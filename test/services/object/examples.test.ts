@@ -69,7 +69,7 @@ test("a field is renamed in two releases, each of which serves beside the one be
   for (const orders of [original, expanded, original, expanded]) await orders.get("1").add(1);
   expect([await original.get("1").due(), await expanded.get("1").due()]).toEqual([4, 4]);
   await original.get("1").add(1);
-  expect(await expanded.migrateAll()).toEqual({ objects: 2, failed: [] });
+  expect(await expanded.migrateAll()).toMatchObject({ failed: [] });
 
   const contracted = (await cluster.openMany({ Order: Contracted })).Order;
   for (const id of ["1", "new"]) {

@@ -45,6 +45,8 @@ export type ObjectReadOptions = ObjectCallOptions & Pick<QueryOptions, "consiste
 /** Runs once all earlier calls are settled, while the later ones wait. Its call fails with what it throws. */
 export type Precondition = (session: Reader) => Promise<void>;
 
+const INTERNAL: readonly string[] = ["create", "load", "load harmless", "catch up", "position"];
+
 /** The maximum number of calls in a batch. */
 export const BATCH_CALLS = 1_024;
 /** The overhead charged for a call on top of its arguments, in bytes. */
@@ -412,7 +414,7 @@ export function isLocal({ isRead, options }: QueuedCall): boolean {
 
 /** Whether it is a step of a start, a subscription or a migration, whose outcome the app does not see. */
 function isInternal({ isBuiltin, method }: QueuedCall): boolean {
-  return isBuiltin && (method === "create" || method === "load" || method === "position");
+  return isBuiltin && INTERNAL.includes(method);
 }
 
 export function timeoutOf({ options }: QueuedCall): number {

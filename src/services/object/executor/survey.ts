@@ -1,3 +1,5 @@
+import { type Expected, needsSurvey, Unmigrated } from "../runner/unmigrated.ts";
+import type { Layouts, LayoutsText } from "../store/protocol.ts";
 import { merged } from "../store/survey.ts";
 import type { Population, SurveyQuery, SurveyStep } from "../store/survey-protocol.ts";
 
@@ -6,11 +8,20 @@ export class Survey {
   /** Undefined until it is complete. */
   result: readonly Population[] | undefined;
   #query: SurveyQuery;
+  readonly #className: string;
   #found: readonly Population[] = [];
   #inFlight: Promise<void> | undefined;
 
   constructor(className: string) {
+    this.#className = className;
     this.#query = { ask: "survey", class: className };
+  }
+
+  /** Compares a class with its layouts, and takes the survey only if they are vague. @throws what `ask` throws. */
+  async compare(expected: Expected, text: LayoutsText, ask: (query: SurveyQuery) => Promise<SurveyStep>) {
+    const layouts: Layouts = JSON.parse(text);
+    const surveyed = needsSurvey(layouts, expected) ? await this.complete(ask) : [];
+    return new Unmigrated(this.#className, expected, layouts, surveyed);
   }
 
   /** @throws what `ask` throws. */

@@ -6,11 +6,6 @@ import type { CountQuery, FindQuery, GroupQuery } from "../store/protocol.ts";
 
 type IndexQuery = FindQuery | CountQuery | GroupQuery;
 
-/** The paths that a query names, apart from those of its index. */
-export function pathsOf(query: IndexQuery): string[] {
-  return [...selectedBy(query), ...valuesOf(query)];
-}
-
 /** @throws RaftError `ERR_INVALID_OPTION` if the query names a path that no object of the class can have. */
 export function checkPaths(query: IndexQuery, known: Pick<ObjectClass, "fields" | "indexes" | "constructed">): void {
   const { fields, indexes, constructed } = known;
@@ -34,7 +29,7 @@ function selectedBy(query: IndexQuery): readonly string[] {
 }
 
 /** The paths whose values the store reads for a query. */
-function valuesOf(query: IndexQuery): string[] {
+export function valuesOf(query: IndexQuery): string[] {
   const by = query.ask === "groups" ? query.by : [];
   const sum = "sum" in query && query.sum !== undefined ? [query.sum] : [];
   return [...(query.filter ?? []).map(([path]) => path), ...by, ...sum];

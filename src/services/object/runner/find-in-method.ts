@@ -30,6 +30,8 @@ export interface FindContext {
   readonly overrides: ReadonlyMap<CachedObject, Override>;
   /** The store's answer in the batch's version. @throws to interrupt the call. */
   readonly ask: (query: FindQuery) => FoundPage | IndexRefusal;
+  /** By id, the migrated texts of those of these stored items that are behind. @throws to interrupt or fail the call. */
+  readonly migrate: (items: FoundPage["items"]) => ReadonlyMap<string, string | undefined>;
   /** See `OpenBatch.requireFirst`. */
   readonly requireFirst: () => void;
   /** See `Transaction.abort`. */
@@ -39,8 +41,10 @@ export interface FindContext {
 interface Match {
   readonly id: string;
   readonly entry: string;
+  /** Its text, if it comes from the store. */
+  readonly text?: string;
   /** Called only for the items of the page. @throws if the object is too large for a page. */
-  readonly fields: () => Fields;
+  readonly fields: (migrated?: string) => Fields;
 }
 
 /** Consecutive matches in the store. See `FoundPage.last`. */
@@ -91,7 +95,8 @@ class MergedQuery {
       }
       const page = known.sort((one, other) => (isBefore(one.entry, other.entry) ? -1 : 1)).slice(0, limit);
       const hasMore = last !== undefined || known.length > limit;
-      const items = page.map(({ id, fields }) => ({ id, fields: fields() }));
+      const migrated = this.#context.migrate(page.flatMap(({ id, text }) => (text === undefined ? [] : [[id, text]])));
+      const items = page.map(({ id, fields }) => ({ id, fields: fields(migrated.get(id)) }));
       return { items, next: hasMore ? cursorOf(page.at(-1)?.entry ?? "") : undefined };
     }
     const problem = `find: the index ${query.index} of ${query.class} gives neither a full page nor its end within ${MAX_STEPS} steps`;
@@ -120,7 +125,7 @@ class MergedQuery {
     if ("refusal" in answer) throw this.#fail(refusalError(answer, query));
     const { classes } = this.#context;
     const found = answer.items.map(([id, text, entry = ""]) => {
-      return { id, entry, fields: () => fieldsOf(text, query.select, classes) };
+      return { id, entry, text, fields: (migrated = text) => fieldsOf(migrated, query.select, classes) };
     });
     return { found, last: answer.last };
   }

@@ -29,7 +29,7 @@ export async function tryObjects(
   };
   const loaded = await loadClasses(code, settings.cacheBytes, trial);
   const session = new LocalSession(state, NODE_CLOCK.wall);
-  const alone = { clock: NODE_CLOCK, isAlone: () => true, isImmediate: true };
+  const alone = { clock: NODE_CLOCK, isAlone: () => true, isImmediate: true, isTrial: true };
   const served = await serve({ ...alone, session, ended: session.ended, stop: () => session.stop() }, loaded, trial);
   await stopServing(served, "the objects were only tried");
 }

@@ -1,6 +1,7 @@
-import { expect, inject, test } from "vitest";
+import { beforeAll, expect, inject, test } from "vitest";
 import { Draw } from "../../../../src/tools/testing/simulator/draw.ts";
 import { seeds } from "../../../built/seed.ts";
+import { withoutPasses } from "../fixtures/without-passes.ts";
 import { EVENTS, History, type Plan } from "./history.ts";
 import { inMemory, onProcesses } from "./platforms.ts";
 import { CHANGES } from "./releases.ts";
@@ -8,6 +9,8 @@ import { CHANGES } from "./releases.ts";
 // Random releases (releases.ts) are deployed, rolled back and run side by side (history.ts), under calls, queries,
 // timers and tasks (traffic.ts). Every outcome must be that of the oracle, which follows the manual and shares no code
 // with src. A seed determines the steps, except after a race that can end in several ways.
+
+beforeAll(withoutPasses);
 
 const SEEDS = seeds(7, inject("seed"));
 const reached = new Set<string>();

@@ -78,7 +78,8 @@ test("a class is reported until it is migrated", async () => {
   await using before = await openInMemory({ Patient });
   await before.Patient.get("5").visit();
   class Later extends Patient {
-    phone = "";
+    static version = 1;
+    migrate(): void {}
   }
   await using app = await openInMemory({ Patient: Later }, { from: before });
   expect((await app.health()).problems).toMatchObject([{ code: "class-unmigrated", class: "Patient" }]);

@@ -106,18 +106,16 @@ async function expectRefused(tickets: Tickets, options = {}, refusal: object = R
 }
 
 describe.each(RECORDS)("with layouts that are recorded %s", (record) => {
-  test.each([WithField, WithAssigned, Compatible])("only the new field of %o awaits migrateAll", async (Next) => {
+  test.each([WithField, WithAssigned, Compatible])("only the new field of %o awaits a writer", async (Next) => {
     const { open } = await storeOf(Ticket, record);
-    const [tickets, reader] = [await open(Next), await open(Next, { readOnly: true })];
-    for (const one of [tickets, reader]) {
-      expect(await counts(one)).toEqual([2, 2]);
-      await expectRefused(one, NORMAL);
-    }
-    await expect(tickets.find("byStatus", { select: ["priority"] })).rejects.toMatchObject(REFUSED);
-    await expect(tickets.sum("byStatus", "priority")).rejects.toMatchObject(REFUSED);
-    await expect(tickets.groups("byStatus", { by: ["priority"] })).rejects.toMatchObject(REFUSED);
-    await tickets.get("a").set({ code: "c" });
-    await tickets.migrateAll();
+    const reader = await open(Next, { readOnly: true });
+    expect(await counts(reader)).toEqual([2, 2]);
+    await expectRefused(reader, NORMAL);
+    await expect(reader.sum("byStatus", "priority")).rejects.toMatchObject(REFUSED);
+    await expect(reader.groups("byStatus", { by: ["priority"] })).rejects.toMatchObject(REFUSED);
+    const { items } = await reader.find("byStatus", { select: ["priority"] });
+    expect(items).toEqual([..."ab"].map((id) => ({ id, fields: { priority: "normal" } })));
+    const tickets = await open(Next);
     for (const one of [tickets, reader]) expect(await counts(one, NORMAL)).toEqual([2, 2]);
   });
 
@@ -134,9 +132,15 @@ describe.each(RECORDS)("with layouts that are recorded %s", (record) => {
     expect(await counts(tickets, NORMAL)).toEqual([2, 2]);
   });
 
-  test.each([false, true])("an incompatible migration stops queries and new keys; alone: %s", async (isAlone) => {
+  test("the sole owner stores an incompatible migration that a unique index needs", async () => {
+    const tickets = await (await storeOf(Ticket, record)).open(Incompatible, { isAlone: true });
+    await tickets.get("c").set({ code: "c" });
+    expect(await counts(tickets)).toEqual([3, 3]);
+  });
+
+  test("in a shared store, an incompatible migration stops queries and new keys", async () => {
     const { open } = await storeOf(Ticket, record);
-    const tickets = await open(Incompatible, { isAlone });
+    const tickets = await open(Incompatible);
     await expect(tickets.get("c").set({ code: "c" })).rejects.toMatchObject(REFUSED);
     await expectRefused(tickets);
     await tickets.get("c").set({ status: "open" });
@@ -161,10 +165,12 @@ describe.each(RECORDS)("with layouts that are recorded %s", (record) => {
   });
 
   test("the command line takes the latest objects for the class", async () => {
-    const { cluster, open } = await storeOf(Ticket, record);
+    const { cluster, open, first } = await storeOf(Ticket, record);
     const show = (values: object) => all(showQuery(storedIn(cluster), "Ticket", { index: "byStatus", ...values }));
     expect(await show({ count: true })).toEqual(["2\n"]);
-    await (await open(Compatible)).get("a").set({});
+    const compatible = await cluster.openMany({ Ticket: Compatible });
+    await compatible.stop();
+    await first.get("b").set({ status: "paid" });
     expect(await show({ count: true })).toEqual(["2\n"]);
     await expect(show({ select: ["priority"] })).rejects.toMatchObject(REFUSED);
     const tickets = await open(Object.assign(class extends Incompatible {}, { version: 2 }));
@@ -175,11 +181,11 @@ describe.each(RECORDS)("with layouts that are recorded %s", (record) => {
   });
 });
 
-test("open surveys nothing, and queries share one survey", async () => {
+test("a read-only start surveys nothing, and queries share one survey", async () => {
   const { cluster, open } = await storeOf(Ticket, RECORDS[2]);
   const read = vi.spyOn(cluster.store, "read");
   const surveys = () => read.mock.calls.filter(([query]) => (query as Query).ask === "survey").length;
-  const tickets = await open(Ticket);
+  const tickets = await open(Ticket, { readOnly: true });
   expect(surveys()).toBe(0);
   for (const _ of "12") await Promise.all([tickets.count("byStatus"), tickets.count("byCode")]);
   expect(surveys()).toBe(1);
@@ -212,15 +218,17 @@ test("an old field that a compatible migration assigns awaits it", async () => {
       this.code &&= this.code.toUpperCase();
     }
   }
-  const tickets = await (await storeOf(Ticket)).open(Renaming);
-  expect(await counts(tickets)).toEqual([2, 2]);
-  await expect(tickets.count("byCode")).rejects.toMatchObject(REFUSED);
-  await expect(tickets.get("c").set({ code: "A" })).rejects.toMatchObject(REFUSED);
-  await tickets.migrateAll();
-  await expect(tickets.get("c").set({ code: "A" })).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
+  const { open, first } = await storeOf(Ticket);
+  const reader = await open(Renaming, { readOnly: true });
+  expect(await counts(reader)).toEqual([2, 2]);
+  await expect(reader.count("byCode")).rejects.toMatchObject(REFUSED);
+  const tickets = await open(Renaming);
+  await first.get("d").set({ code: "d" });
+  for (const code of "AD")
+    await expect(tickets.get("c").set({ code })).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
 });
 
-test("a new unique field stops new keys only if its initial value may be one", async () => {
+test("the initial value of a new unique field is a key from the first call on", async () => {
   class Keyed extends Ticket {
     static override indexes = {
       byEmail: { fields: ["email"], unique: true },
@@ -235,20 +243,21 @@ test("a new unique field stops new keys only if its initial value may be one", a
   }
   const tickets = await (await storeOf(Ticket)).open(Keyed);
   await tickets.get("a").set({ email: "ada@" });
-  await expect(tickets.get("a").set({ slug: "b" })).rejects.toMatchObject(REFUSED);
+  await expect(tickets.get("a").set({ slug: "b" })).rejects.toMatchObject({ code: "ERR_DUPLICATE_KEY" });
 });
 
-test("a timer waits for migrateAll", async () => {
+test("a timer waits while an object cannot be migrated", async () => {
   await using old = await openInMemory({ Ticket });
-  for (const id of "ab") await old.Ticket.get(id).set({ status: "open" });
+  for (const id of "ab") await old.Ticket.get(id).set({ status: id === "a" ? "open" : "bad" });
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
   await using app = await openInMemory({ Ticket: Incompatible }, { from: old, logger });
   await app.Ticket.get("a").searchLater();
   await app.clock.advance(60_000);
   expect(await app.Ticket.fields("a")).toMatchObject({ tags: null });
+  await app.Ticket.delete("b");
   await app.Ticket.migrateAll();
   await app.clock.advance(60_000);
-  expect(await app.Ticket.fields("a")).toMatchObject({ tags: 2 });
+  expect(await app.Ticket.fields("a")).toMatchObject({ tags: 1 });
 });
 
 test("open builds a new unique index, also over duplicates", async () => {
@@ -314,10 +323,10 @@ test.each([
   await expect((app.Invoice as Tickets).find("byName", { filter: { [path]: 1 } })).rejects.toMatchObject(refusal);
 });
 
-test("a class with fewer fields stops the queries of the others only by creating an object", async () => {
-  const reopen = async (from: Tickets, Class: typeof Ticket): Promise<Tickets> => {
+test("a class with fewer fields stops the queries of a reader only by creating an object", async () => {
+  const reopen = async (from: Tickets, Class: typeof Ticket, readOnly = false): Promise<Tickets> => {
     await from?.stop();
-    const app = await openInMemory({ Ticket: Class }, from && { from });
+    const app = await openInMemory({ Ticket: Class }, { from, readOnly });
     onTestFinished(() => app.stop());
     return app;
   };
@@ -327,11 +336,11 @@ test("a class with fewer fields stops the queries of the others only by creating
   app = await reopen(app, Ticket);
   await app.Ticket.get("1").set({ status: "paid" });
   await app.Ticket.get("1").set({ status: "closed" });
-  app = await reopen(app, WithField);
+  app = await reopen(app, WithField, true);
   expect(await app.Ticket.count("byStatus", NORMAL)).toBe(1);
 
   app = await reopen(app, Ticket);
   await app.Ticket.get("2").set({ status: "open" });
-  app = await reopen(app, WithField);
+  app = await reopen(app, WithField, true);
   await expect(app.Ticket.count("byStatus", NORMAL)).rejects.toMatchObject(REFUSED);
 });

@@ -30,7 +30,7 @@ describe.each([{ isAlone: true, answersAtOnce: true }, { cacheBytes: 0 }])("with
       expect(await app.Cart.get("large", { consistency: "local" }).view()).toEqual([200, 500]);
       expect(await app.Cart.get("small").query("byOwner")).toEqual(["large", "small"]);
       const { items } = await app.Cart.find("byOwner");
-      expect(items.map(({ fields }) => fields)).toMatchObject([{ euros: 2 }, { euros: 1 }]);
+      expect(items.map(({ fields }) => fields)).toMatchObject([{ cents: 200 }, { cents: 100 }]);
     }
     expect(await app.Cart.exists("absent")).toBe(false);
     await app.Cart.waitForIndex("byOwner");

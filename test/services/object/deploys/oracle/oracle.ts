@@ -144,7 +144,10 @@ export class Oracle {
         return this.indexes.delete(name);
       },
       waitForIndex: (name: string) => void this.#rows(release, name),
-      query: (name: string, query: Query) => answer(this.#query(release, name, [query.by, query.sum], actual), query),
+      query: (name: string, query: Query) => {
+        const { items, ...totals } = answer(this.#query(release, name, [query.by, query.sum], actual), query);
+        return { ...totals, items: items.map(({ id }) => ({ id, fields: this.#itemOf(caller, id) })) };
+      },
       runTasks: () => {
         const inputs = [...this.tasks.keys()].sort();
         for (const [input, id] of this.tasks) {
@@ -213,6 +216,16 @@ export class Oracle {
       fields.some((field) => release.fields.includes(field) && !writer.fields.includes(field));
     const isRefused = actual.message?.includes("migrateAll()") && this.writers.some(differs);
     if (isRefused || [...this.objects.values()].some(awaits)) throw failure("ERR_INDEX_UNAVAILABLE");
+  }
+
+  /** A page migrates its items, and stores that unless it drops a field. */
+  #itemOf({ release, readOnly }: Caller, id: string): Fields {
+    const before = this.objects.get(id) as Stored;
+    if (!isBehind(release, before)) return before.fields;
+    const after = loaded(release, before);
+    const drops = Object.keys(before.fields).some((field) => !(field in after.fields));
+    if (!readOnly && !drops) this.#store(release, id, after, "migrate");
+    return after.fields;
   }
 
   /** A migration stands even if the call that needed it fails. */
