@@ -52,6 +52,7 @@ export class CatchUp {
   #needed: Promise<void> | undefined;
   /** The calls of `migrateAll`, for which rounds wait. */
   #manual: Promise<unknown> | undefined;
+  /** The latest pass over all objects, until `migrateAll` has reported it. */
   #pass: Pass | undefined;
   /** An object that the last round has skipped, or has failed to load. Another pass is pointless while that stays so. */
   #obstacle: { readonly object: string; readonly error?: RaftError } | undefined;
@@ -115,15 +116,21 @@ export class CatchUp {
   }
 
   /** Implements `migrateAll`. @throws RaftError as a call does. */
-  migrateAll(options: Pick<QueryOptions, "signal">): ReturnType<Pass["loadAll"]> {
-    this.#pass = new Pass(this.#host, this.#name, options);
-    const result = this.#pass.loadAll();
+  async migrateAll(options: Pick<QueryOptions, "signal">): ReturnType<Pass["loadAll"]> {
+    const pass = new Pass(this.#host, this.#name, options);
     const { promise, resolve } = Promise.withResolvers<void>();
+    const before = this.#pass;
+    this.#pass = pass;
     this.#manual = this.#manual?.then(() => promise) ?? promise;
-    return result.finally(() => {
+    try {
+      const { objects, failed } = await pass.loadAll();
+      // The result does not depend on whether the pass of `open` has ended first.
+      return { objects: objects || (before?.visited ?? 0), failed };
+    } finally {
+      if (this.#pass === pass) this.#pass = undefined;
       this.#obstacle = undefined;
       resolve();
-    });
+    }
   }
 
   /** The error of a query whose deadline has passed during a round. */
@@ -217,7 +224,6 @@ export class CatchUp {
   async #scan(pass: Pass, cause: Cause, mayLockOut: boolean): Promise<void> {
     const { backend, stopping, tally } = this.#host;
     const { clock } = backend;
-    this.#pass = pass;
     const first = await this.#retry(() => pass.begin());
     let since = this.#isShared ? first : undefined;
     const load = async (names: readonly string[]) => {
@@ -225,6 +231,7 @@ export class CatchUp {
     };
     const otherCalls = () => tally().ok + tally().failed - this.#loads;
     for (let calls = otherCalls(); ;) {
+      this.#pass = pass;
       const began = clock.now();
       if (!(await this.#retry(() => pass.step(load)))) break;
       // The calls of other processes cannot be counted.
