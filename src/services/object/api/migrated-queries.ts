@@ -64,7 +64,8 @@ export class MigratedQueries {
     if (running === undefined || fields === undefined) return limits;
     const until = performance.now() + limits.timeoutMs;
     const eachRequest = { ...limits, timeoutMs: Math.min(limits.timeoutMs, DEFAULT_OPTIONS.timeoutMs) };
-    if (await this.#awaitsMigration(fields, eachRequest).catch(unlessTransient)) await this.#await(running, until, limits);
+    if (await this.#awaitsMigration(fields, eachRequest).catch(unlessTransient))
+      await this.#await(running, until, limits);
     return { ...limits, timeoutMs: Math.max(1, Math.ceil(until - performance.now())) };
   }
 
