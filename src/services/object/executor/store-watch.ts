@@ -44,9 +44,7 @@ const watches = new WeakMap<WatchedSession, StoreWatch>();
 
 /** The watch that all users of a session share. */
 export function watchOf(session: WatchedSession): StoreWatch {
-  const watch = watches.get(session) ?? new StoreWatch(session);
-  watches.set(session, watch);
-  return watch;
+  return watches.getOrInsertComputed(session, () => new StoreWatch(session));
 }
 
 /**

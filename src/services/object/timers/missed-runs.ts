@@ -26,8 +26,6 @@ export function missedRunsAt(now: number): (timer: Timer) => MissedRuns {
     if (cron === undefined || skipsMissed)
       return { count: everyMs && !skipsMissed ? Math.max(0, Math.floor((now - at) / everyMs)) : 0, isExact: true };
     const key = JSON.stringify([at, cron, timeZone]);
-    const missed = counted.get(key) ?? ofCron(timer);
-    counted.set(key, missed);
-    return missed;
+    return counted.getOrInsertComputed(key, () => ofCron(timer));
   };
 }

@@ -367,9 +367,7 @@ export class Tasks {
   }
 
   #count(object: string): { pending: number; failed: number } {
-    const counts = this.#added.get(object) ?? { pending: 0, failed: 0 };
-    this.#added.set(object, counts);
-    return counts;
+    return this.#added.getOrInsertComputed(object, () => ({ pending: 0, failed: 0 }));
   }
 }
 
