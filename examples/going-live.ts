@@ -17,7 +17,6 @@ if (!ARCHIVE || !OPS_PASSWORD) throw new Error("set ARCHIVE and OPS_PASSWORD");
 const server = Fastify({ logger: true });
 const archive = { url: ARCHIVE, wait: "work" } as const;
 const app = await open({ Cart }, { directory: DATA, archive, repair: true, logger: server.log });
-await app.Cart.migrateAll();
 
 type Route = { Params: { id: string; item: string } };
 server.post<Route>("/carts/:id/:item", ({ params }) => app.Cart.get(params.id).add(params.item));

@@ -9,8 +9,6 @@ const server = Fastify({ logger: true });
 const archive = ARCHIVE ? ({ url: ARCHIVE, wait: "work" } as const) : undefined;
 const options = { directory: DATA, archive, attach: true, repair: true, logger: server.log };
 const app = await open({ Order }, options);
-// After a change of the class, queries may be refused until its objects are migrated. Otherwise this returns at once.
-await app.Order.migrateAll();
 
 // Call your payment provider here. Give it `key` as the idempotency key, since an attempt may be repeated.
 await app.work("charge", async ({ order, cents }: Charge, { key }) => {

@@ -6,7 +6,7 @@ import { quote } from "../common/limits.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { storedFieldsOf } from "../executor/stored-fields.ts";
 import type { AskIndex } from "../indexes/queries.ts";
-import { pathsOf } from "../methods/query-paths.ts";
+import { valuesOf } from "../methods/query-paths.ts";
 import { readerOf } from "../runner/instance-reader.ts";
 
 /** How many objects are read for a path before it is accepted. */
@@ -40,7 +40,7 @@ export function refusingGetters(
     }
   }
   return async (query) => {
-    for (const path of pathsOf(query)) if (!known.has(path) && mayMeetGetter(path, description)) await check(path);
+    for (const path of valuesOf(query)) if (!known.has(path) && mayMeetGetter(path, description)) await check(path);
     return askIndex(query);
   };
 }
