@@ -87,6 +87,27 @@ describe.each(LOOPS)("%s on a simulated cluster", (name, loop) => {
     expect(run).toMatchObject({ latencies: { count: 0 }, incidents: [{ kind: "no leader" }] });
   });
 
+  test.each([2, 7])("without a leader, makes calls for its %i s and then only waits for them", async (seconds) => {
+    await using cluster = await simulateCluster({ seed: 1 });
+    await cluster.faults.all({ drop: 1 });
+    const [from, put] = [cluster.clock.now(), putsOn(cluster)];
+    let lastAt = from;
+    const call = (count: number) => {
+      lastAt = cluster.clock.now();
+      return put(count);
+    };
+    const run = await loop(cluster, call, { warmUp: 1, seconds });
+    expect(lastAt - from).toBeLessThan((1 + seconds + 0.5) * 1_000);
+    expect(run).toMatchObject({ latencies: { count: 0 }, incidents: [{ kind: "no leader" }] });
+    expect(run.failures).toBeGreaterThan(0);
+  });
+
+  test("measures calls that take longer than its duration, while there is a leader", async () => {
+    await using cluster = await simulateCluster({ peers: 1, seed: 1 });
+    const run = await loop(cluster, () => cluster.clock.advance(4_000));
+    expect(run).toMatchObject({ figures: { "max ms": expect.closeTo(4_000, -1) }, incidents: [] });
+  });
+
   test("has no latencies if a signal has ended some calls, and says so", async () => {
     await using cluster = await simulateCluster({ seed: 1 });
     await cluster.faults.all({ delayMs: 10 });

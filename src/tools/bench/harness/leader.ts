@@ -9,12 +9,21 @@ import { type Conditions, hasFaults } from "./conditions.ts";
 const MAX_LEADERLESS_MS = 3_000;
 const POLL_MS = 250;
 
+function isTimeout(error: unknown): boolean {
+  return error instanceof RaftError && error.code === "ERR_TIMEOUT";
+}
+
+/** Whether a short wait finds no leader. False if the cluster cannot tell, or has stopped. It never rejects. */
+export function lacksLeader(cluster: Partial<AnySupervisor> | undefined, signal: AbortSignal): Promise<boolean> {
+  return Promise.try(() => cluster?.leader?.({ signal, timeoutMs: POLL_MS })).then(() => false, isTimeout);
+}
+
 /** Waits for a leader. @throws Unmeasurable if none is elected within a few seconds. */
 export async function requireLeader(supervisor: AnySupervisor, signal: AbortSignal): Promise<void> {
   try {
     await supervisor.leader({ signal, timeoutMs: MAX_LEADERLESS_MS });
   } catch (error) {
-    if (!(error instanceof RaftError && error.code === "ERR_TIMEOUT")) throw error;
+    if (!isTimeout(error)) throw error;
     const advice = "Use a lower --drop, --delay-ms or --disk-ms";
     throw new Unmeasurable(
       `these faults left the cluster with no leader for ${MAX_LEADERLESS_MS / 1_000} s. ${advice}`,

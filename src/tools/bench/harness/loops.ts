@@ -5,6 +5,7 @@ import { runClients } from "./clients.ts";
 import { clockOf, isVirtual, wait } from "./clock.ts";
 import type { Incident } from "./document.ts";
 import { type Latencies, together } from "./latencies.ts";
+import { lacksLeader } from "./leader.ts";
 import { checkLoop } from "./loop-checks.ts";
 import { pausesOn } from "./loop-pauses.ts";
 import { type Span, startSpan } from "./meter.ts";
@@ -61,7 +62,10 @@ export interface LoopOptions {
    * seconds, so the highest rate needs about 8.
    */
   readonly warmUp?: number | undefined;
-  /** For how many seconds the loop is measured after that, at least. Default 2. */
+  /**
+   * For how many seconds the loop is measured after that, at least. Default 2. If by then there is neither an answer nor
+   * a leader, the loop only waits for the calls that it has made.
+   */
   readonly seconds?: number | undefined;
   /**
    * Runs while the loop is measured, for example to inject a fault. The measurement then lasts until this resolves, and
@@ -147,14 +151,13 @@ export async function closedLoop(
       if (!isMachineError(error)) await sleep(clock, BACKOFF_MS);
     },
   });
-  try {
-    await warmUp(clock, options);
-    const { completed, ...run } = await measure(options, loop);
-    return withFigures({ ...run, ...outcomeOf(completed, [completed]) });
-  } finally {
-    isOver = true;
-    await clients;
-  }
+  const { completed, ...run } = await warmUp(clock, options)
+    .then(() => measureIfLed(cluster, options, loop))
+    .finally(() => {
+      isOver = true;
+      return clients;
+    });
+  return withFigures({ ...run, ...outcomeOf(completed, [completed]) });
 }
 
 /**
@@ -256,7 +259,7 @@ export async function openLoop(
       beginPhase();
       return waiting.size;
     });
-    const measuring = measure({ ...options, during: options.during && (() => period) }, loop);
+    const measuring = measureIfLed(cluster, { ...options, during: options.during && (() => period) }, loop);
     await Promise.allSettled([period, measuring]);
     stopTicks();
     const [unanswered, { completed, ...run }] = await Promise.all([period, measuring, Promise.all(waiting)]);
@@ -352,6 +355,31 @@ async function measure(options: LoopOptions, loop: RunningLoop) {
   const [before] = await Promise.all([counting, waitOut(clock, options)]);
   await switchAtBoundary(new Tally());
   return { completed, isVirtual: isVirtual(clock), span: stop(), counted: (await counter()) - before };
+}
+
+/**
+ * Like {@link measure}, but ends once `seconds` have passed if no call was answered and the cluster has no leader. Each
+ * boundary would otherwise wait for calls to time out. A short run gets the default duration for its first election.
+ */
+async function measureIfLed(cluster: object | undefined, options: LoopOptions, loop: RunningLoop) {
+  if (options.during !== undefined) return measure(options, loop);
+  const { clock, tally: warmUpTally } = loop;
+  const ending = new AbortController();
+  const signal = AbortSignal.any([ending.signal, ...(options.signal ? [options.signal] : [])]);
+  const stop = startSpan(clock);
+  const cancel = clock.after(Math.max(options.seconds ?? 0, DEFAULT_TIMES.seconds) * 1_000, async () => {
+    if (warmUpTally.answered + loop.tally.answered === 0 && (await lacksLeader(cluster, signal))) ending.abort();
+  });
+  try {
+    return await measure({ ...options, signal }, loop);
+  } catch (error) {
+    if (!ending.signal.aborted) throw error;
+    loop.tally.leaderless++;
+    return { completed: loop.tally, isVirtual: isVirtual(clock), span: stop(), counted: Number.NaN };
+  } finally {
+    cancel();
+    ending.abort();
+  }
 }
 
 function warmUp(clock: Clock, options: LoopOptions): Promise<void> {
