@@ -82,7 +82,8 @@ export class MigratedQueries {
     const call = (method: "load harmless" | "migrated", id: string, ...args: string[]) =>
       callBuiltin<string>(this.#served, method, nameOf(this.#name, id), limits, args);
     if (mayLoad) {
-      await Promise.all(behind.map(([id]) => call("load harmless", id)));
+      // An item that fails is still behind on the second page, and fails there again.
+      await Promise.allSettled(behind.map(([id]) => call("load harmless", id)));
       return this.#page(askIndex, query, limits, false);
     }
     // A migration needs all fields.

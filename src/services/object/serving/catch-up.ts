@@ -23,8 +23,8 @@ import { Pass } from "./pass.ts";
 
 /** `open` waits for this many steps, so that a small class is migrated before its first call. */
 const OPENING_STEPS = 6;
-/** Beside calls, each step is followed by a pause of this many times its duration. So the calls have two thirds of the time. */
-const PAUSE_FACTOR = 2;
+/** Beside calls, each step is followed by a pause of this many times its duration. So the calls have three quarters of the time. */
+const PAUSE_FACTOR = 3;
 const RETRY_MS = 200;
 
 /** What it needs of the objects that a process serves; see `Served`. */

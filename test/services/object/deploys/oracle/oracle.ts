@@ -146,7 +146,13 @@ export class Oracle {
       waitForIndex: (name: string) => void this.#rows(release, name),
       query: (name: string, query: Query) => {
         const { items, ...totals } = answer(this.#query(release, name, [query.by, query.sum], actual), query);
-        return { ...totals, items: items.map(({ id }) => ({ id, fields: this.#itemOf(caller, id) })) };
+        const migrated = items.map(({ id }, at) => {
+          // A page loads all its items, even if one of them fails.
+          const page = at % query.limit === 0 ? items.slice(at, at + query.limit) : [];
+          for (const item of page) outcomeOf(() => this.#itemOf(caller, item.id));
+          return { id, fields: this.#itemOf(caller, id) };
+        });
+        return { ...totals, items: migrated };
       },
       runTasks: () => {
         const inputs = [...this.tasks.keys()].sort();
