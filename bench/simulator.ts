@@ -1,13 +1,18 @@
-// It measures the source, since the build has no files for the simulator's internals.
-import { KeyValueMap } from "../src/cluster/kv/map/key-value.ts";
 import { DEFAULT_LIMITS } from "../src/raft/options.ts";
 import { nextIteration } from "../src/timers.ts";
 import type { Sample } from "../src/tools/bench/harness/figures.ts";
 import { startSpan } from "../src/tools/bench/harness/meter.ts";
 import { COUNT, COUNT_OR_ZERO, option } from "../src/tools/bench/harness/options.ts";
-import { drawPlan, type Plan } from "../src/tools/testing/simulator/plan.ts";
-import { runPlan } from "../src/tools/testing/simulator/run.ts";
+import type { Plan } from "../src/tools/testing/simulator/plan.ts";
+import { importBuilt } from "./helpers/measured.mjs";
 import { runScript } from "./helpers/script.ts";
+
+const { KeyValueMap } =
+  await importBuilt<typeof import("../src/cluster/kv/map/key-value.ts")>("cluster/kv/map/key-value");
+const { drawPlan } =
+  await importBuilt<typeof import("../src/tools/testing/simulator/plan.ts")>("tools/testing/simulator/plan");
+const { runPlan } =
+  await importBuilt<typeof import("../src/tools/testing/simulator/run.ts")>("tools/testing/simulator/run");
 
 const NOTE =
   "It runs in one thread, with all checks, for five peers with the default timing, their faults, and 20 commands a " +
