@@ -1,16 +1,18 @@
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 
-/** What the soak and the scripts in test/compatibility look for in `dist`, besides the entry points. */
+/** What the benchmarks, the soak and the scripts in test/compatibility look for in `dist`, besides the entry points. */
 const FOR_TOOLS = [
   "actors/app/backups",
   "actors/app/supervisor",
   "actors/supervision/replacer",
   "cluster/backup/rebuild",
+  "cluster/kv/map/key-value",
   "services/hosts/host",
   "services/object/open",
   "services/object/store/layouts",
   "services/object/store/protocol",
+  "tools/testing/simulator/run",
 ];
 
 /**
