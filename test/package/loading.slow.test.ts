@@ -198,6 +198,26 @@ test.each([
   expect(await readdir(join(own.folder, "store"))).toContain("data.mdb");
 });
 
+test("code that imports lmdb beside a store has its own copy, and its reads do not disturb the store", async () => {
+  const { stdout } = await run(`
+    import { mkdirSync } from "node:fs";
+    import lmdb, { allDbs } from "lmdb";
+    import { noGate } from "flotilla/storage";
+    import { openEnvironment } from "./node_modules/flotilla/dist/storage/lmdb/lmdb-records.js";
+    import { decodeRecord, sealMachineRecord } from "./node_modules/flotilla/dist/storage/tables/codec.js";
+    mkdirSync("store");
+    const records = await openEnvironment({ path: "store", durability: "process", gate: noGate });
+    const own = lmdb.open("own", { useVersions: true });
+    // To read so long a value, lmdb replaces the thread's native buffer.
+    own.putSync("long", "x".repeat(17_000_000), 7);
+    console.log(own.get("long").length, lmdb.getLastVersion(), allDbs.size);
+    const put = (key) => ({ table: "machine", key, value: sealMachineRecord(key, Buffer.from("v")) });
+    for (const key of ["a1", "a2", "a3"]) records.commit([put(key)]);
+    console.log(decodeRecord("meta", "machineRecords", records.get("meta", "machineRecords")));
+    await records.close();`);
+  expect(stdout).toBe("17000000 7 1\n3\n");
+});
+
 test("a machine with `state` loads the encoding of objects, and nothing else of them", async () => {
   await project.write("simple.js", "export default class { state = 0; apply() { return ++this.state; } }");
   const { stdout, threads } = await run(`

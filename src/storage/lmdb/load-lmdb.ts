@@ -4,7 +4,11 @@ import { ownModule } from "../../home.ts";
 
 /** What flotilla uses of lmdb. Its types omit `nativeAddon`. */
 export interface Lmdb extends Pick<typeof import("lmdb"), "open" | "ABORT"> {
-  readonly nativeAddon: { readonly Txn: new (environment: unknown, flags: number) => { abort(): void } };
+  readonly nativeAddon: {
+    readonly Txn: new (environment: unknown, flags: number) => { abort(): void };
+    /** The `open` that was called first in this thread. Every other copy of lmdb passes its calls on to it. */
+    open?: unknown;
+  };
 }
 
 /**
@@ -22,10 +26,23 @@ export async function loadLmdb(): Promise<Lmdb> {
     throw new RaftError("ERR_INVALID_OPTION", message, { cause });
   }
   try {
-    return createRequire(ownModule("home"))("lmdb");
+    return unshared(createRequire(ownModule("home"))("lmdb"));
   } catch {
     // A tool that prunes an app, as Next.js does, keeps only what it sees imported. And with a global `document`, the
     // CommonJS build looks for its native library at the page's URL. Any other failure recurs here.
     return (await import("lmdb")) as unknown as Lmdb;
   }
+}
+
+/** Keeps this copy from opening the user's databases, whose values it would encode without the user's extensions of msgpackr. */
+function unshared({ open, ABORT, nativeAddon }: Lmdb): Lmdb {
+  const openOwn = (...args: Parameters<typeof open>) => {
+    const first = nativeAddon.open;
+    try {
+      return open(...args);
+    } finally {
+      nativeAddon.open = first;
+    }
+  };
+  return { open: openOwn as typeof open, ABORT, nativeAddon };
 }
