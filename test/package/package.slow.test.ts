@@ -205,8 +205,9 @@ describe("the package", { timeout: LONG_MS }, () => {
 
   test("runs its examples where they are installed", async () => {
     const examples = "node_modules/flotilla/examples";
-    expect(await node(`${examples}/counter.ts`)).toContain("the total is 6\n");
-    expect(await node(`${examples}/leader-lost.ts`)).toBe("true 3\n");
+    // Node.js strips no types below node_modules.
+    expect(await node("--import", "tsx", `${examples}/counter.ts`)).toContain("the total is 6\n");
+    expect(await node("--import", "tsx", `${examples}/leader-lost.ts`)).toBe("true 3\n");
   });
 
   test("can be imported by every name that it exports", async () => {
