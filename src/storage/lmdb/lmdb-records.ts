@@ -177,7 +177,7 @@ function lmdbRecords({ writer, checked, transact, ABORT, path, bookmark, isSoleW
       const transaction = (tables: Tables, id: number) => {
         number = id;
         checked.checkBefore(number, writes, places);
-        const recount = keepCount(tables, writes);
+        const recount = keepCount(tables, checked.reader, writes);
         for (const write of writes) if (apply(tables, write) !== true) return ABORT;
         recount();
         for (const { key, place } of places) {

@@ -14,12 +14,16 @@ export const COUNT_KEY = "machineRecords";
  * Call in a write transaction, before its writes are applied.
  * @returns the function to call afterwards, which updates the number. It adds the difference, so a loss stays visible.
  */
-export function keepCount({ meta, machine }: Tables, writes: readonly RecordWrite[]): () => void {
+export function keepCount(
+  { meta, machine }: Tables,
+  reader: CheckedReader,
+  writes: readonly RecordWrite[],
+): () => void {
   if (!writes.some(({ table }) => table === "machine")) return () => {};
   const size = () => (machine.getStats() as { entryCount: number }).entryCount;
   const before = size();
+  const count = countIn(reader.get("meta", COUNT_KEY)) ?? before;
   return () => {
-    const count = countIn(meta.get(COUNT_KEY)) ?? before;
     meta.putSync(COUNT_KEY, encodeRecord("meta", COUNT_KEY, count + size() - before));
   };
 }
