@@ -13,9 +13,7 @@ export function load(specifier: string, parent: string): object {
   const builtin = process.getBuiltinModule(specifier);
   if (builtin !== undefined) return builtin;
   const url = specifier.startsWith(".") ? new URL(specifier, parent).href : import.meta.resolve(specifier);
-  const exports = loaded.get(url) ?? evaluate(url);
-  loaded.set(url, exports);
-  return exports;
+  return loaded.getOrInsertComputed(url, () => evaluate(url));
 }
 
 /** If this process has other V8 flags than the build had, V8 ignores the cache and compiles the script. */

@@ -28,8 +28,7 @@ export function testsReaching(root: string, patterns: readonly RegExp[]): { path
   const reaches = (test: string) => {
     const reached = new Set([join(root, test)]);
     for (const path of reached) {
-      const module = modules.get(path) ?? readModule(path, patterns);
-      modules.set(path, module);
+      const module = modules.getOrInsertComputed(path, () => readModule(path, patterns));
       if (module.matches) return true;
       for (const imported of module.imports) if (imported.startsWith(folder)) reached.add(imported);
     }

@@ -30,16 +30,13 @@ const schemas = new Map<MessageName, Schema>();
 
 /** The schema of a message, built on first use. */
 export function schemaOf(message: MessageName): Schema {
-  let schema = schemas.get(message);
-  if (schema === undefined) {
+  return schemas.getOrInsertComputed(message, () => {
     const fields = Object.entries(MESSAGES[message] as Table).map(([name, entry]) => fieldOf(message, name, entry));
     const byName = new Map(
       fields.flatMap((field) => [field.name, camelCase(field.name)].map((name) => [name, field] as const)),
     );
-    schema = { fields, byName, byNumber: new Map(fields.map((field) => [field.number, field])) };
-    schemas.set(message, schema);
-  }
-  return schema;
+    return { fields, byName, byNumber: new Map(fields.map((field) => [field.number, field])) };
+  });
 }
 
 function fieldOf(message: MessageName, name: string, [number, declared]: Table[string]): Field {
