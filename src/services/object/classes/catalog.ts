@@ -41,7 +41,7 @@ function entryOf(name: string, source: unknown): [string, ObjectClass] {
 /** @param name its name in the catalog. */
 export function describeClass(name: string, loaded: ObjectClass): Description {
   const { version, compatibleSince, methods, reads, classes, indexes, history, fields, constructed } = loaded;
-  const { listed, getterIndexes, records } = loaded;
+  const { listed, getterIndexes, sample, records } = loaded;
   const mistakes = doubtsOf(name, loaded);
   return {
     version,
@@ -55,6 +55,7 @@ export function describeClass(name: string, loaded: ObjectClass): Description {
     history,
     fields,
     constructed,
+    sample,
     records,
     mistakes,
   };

@@ -15,6 +15,7 @@ export interface Description
     | "history"
     | "fields"
     | "constructed"
+    | "sample"
     | "records"
   > {
   readonly methods: readonly string[];

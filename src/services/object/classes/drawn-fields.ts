@@ -4,37 +4,40 @@ import type { ObjectClass } from "./class-definition.ts";
 import { sampleOf } from "./sample.ts";
 
 /*
- * Random numbers have too many sources to intercept, so samples tell which initial values are drawn. In samples that are made one
- * after another, a constant and a time are in order, and a drawn value is not.
+ * Random numbers have too many sources to intercept, so samples tell which initial values are drawn. From one sample to the next,
+ * a part of a drawn value keeps rising and falling. No part of a time or a count does: it turns back at most once, at a carry.
  */
 
-/** The toss of a coin is in order in so many samples with a probability of 1 in 67 million. */
+/** The toss of a coin goes unnoticed in so many samples with a probability of 1 in 200,000. */
 const SAMPLES = 32;
-/** Some generators order their ids by time. Such an id has letters, and unlike a formatted time it has no colon. */
-const ORDERED_ID = /^[^:]*[a-z][^:]*$/i;
+/** The numbers in a text, and what is between them. */
+const PARTS = /\d+(?:\.\d+)?|\D+/g;
 
 const cache = new WeakMap<ObjectClass, readonly string[]>();
 
 /** The fields whose initial value is drawn at random. At first it runs the constructor several times, with this id. */
 export function drawnFieldsOf(loaded: ObjectClass, id: string): readonly string[] {
   return cache.getOrInsertComputed(loaded, () => {
-    const samples = Array.from({ length: SAMPLES }, () => sampleOf(loaded.Class, id)).filter(
-      (one) => one !== undefined,
-    );
-    const comparable = (value: unknown) =>
-      typeof value === "object" ? unlessThrown(() => serialize(value, "", loaded.classes)) : value;
-    const fields = new Set(samples.flatMap(Object.keys));
-    return [...fields].filter((field) => isDrawn(samples.map((sample) => comparable(Reflect.get(sample, field)))));
+    const values = new Map<string, string[]>();
+    for (let count = 0; count < SAMPLES; count++) {
+      for (const [field, value] of Object.entries(sampleOf(loaded.Class, id) ?? {})) {
+        const text = unlessThrown(() => serialize(value, "", loaded.classes)) ?? "";
+        const texts = values.getOrInsert(field, []);
+        if (text !== texts.at(-1)) texts.push(text);
+      }
+    }
+    return [...values].flatMap(([field, texts]) => (texts.length > 1 && isDrawn(texts) ? [field] : []));
   });
 }
 
-function isDrawn(values: readonly unknown[]): boolean {
-  // Values of other types compare too.
-  const steps = values.slice(1).map((next, at) => [values[at], next] as [string, string]);
-  const changes = steps.filter(([one, next]) => !Object.is(one, next));
-  if (changes.length === 0) return false;
-  if (!changes.every(([one, next]) => one < next) && !changes.every(([one, next]) => one > next)) return true;
-  return (
-    changes.length === steps.length && values.every((value) => typeof value === "string" && ORDERED_ID.test(value))
-  );
+function isDrawn(texts: readonly string[]): boolean {
+  const steps: { rises: number; falls: number; last: string | number }[] = [];
+  for (const text of texts) {
+    for (const [at, found] of (text.match(PARTS) ?? []).entries()) {
+      const part = /^\d/.test(found) ? Number(found) : found;
+      const { rises = 0, falls = 0, last = part } = steps[at] ?? {};
+      steps[at] = { rises: rises + Number(part > last), falls: falls + Number(part < last), last: part };
+    }
+  }
+  return steps.some(({ rises, falls }) => rises > 1 && falls > 1);
 }

@@ -6,15 +6,10 @@ import { type Listing, listedOf } from "./listed-classes.ts";
 // A path that leads to a getter of a listed class finds nothing. Its names cannot prove that, since a record may have a key of
 // the same name. So they only tell which paths to follow, in a sample, in stored objects and after calls.
 
-/** Whether a later step of the path has the name of a getter or a method of a listed class. */
-export function mayMeetGetter(path: string, { listed }: Listing): boolean {
-  const steps = stepsOf(path).slice(1);
-  return listed.values().some(({ fields }) => steps.some((step) => fields.members.has(step)));
-}
-
-/** The indexes with such a path. */
-export function getterIndexesOf(indexes: readonly IndexDefinition[], listing: Listing): IndexDefinition[] {
-  return indexes.filter(({ fields }) => fields.some((path) => mayMeetGetter(path, listing)));
+/** The indexes in which a later step of a path has the name of a getter or a method of a listed class. */
+export function getterIndexesOf(indexes: readonly IndexDefinition[], { listed }: Listing): IndexDefinition[] {
+  const isMember = (step: string) => listed.values().some(({ fields }) => fields.members.has(step));
+  return indexes.filter(({ fields }) => fields.some((path) => stepsOf(path).slice(1).some(isMember)));
 }
 
 /** Describes the getter or the method that a path meets in these fields, if it meets one. */

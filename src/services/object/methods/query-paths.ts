@@ -7,7 +7,10 @@ import type { CountQuery, FindQuery, GroupQuery } from "../store/protocol.ts";
 type IndexQuery = FindQuery | CountQuery | GroupQuery;
 
 /** @throws RaftError `ERR_INVALID_OPTION` if the query names a path that no object of the class can have. */
-export function checkPaths(query: IndexQuery, known: Pick<ObjectClass, "fields" | "indexes" | "constructed">): void {
+export function checkPaths(
+  query: IndexQuery,
+  known: Pick<ObjectClass, "fields" | "indexes" | "constructed" | "sample" | "classes" | "listed">,
+): void {
   const { fields, indexes, constructed } = known;
   // The sample object may have fields that the source does not show.
   const isSampled = (name: string) => !fields.names.has(name) && constructed.names.includes(name);
@@ -18,7 +21,7 @@ export function checkPaths(query: IndexQuery, known: Pick<ObjectClass, "fields" 
       .map((name) => mistakeOfSelect(className, fields, name)),
     ...valuesOf(query)
       .filter((path) => !isSampled(stepsOf(path)[0] as string))
-      .map((path) => mistakeOfPath(className, fields, path)),
+      .map((path) => mistakeOfPath(className, known, path)),
     ...filter.map(([path, values]) => (wantsValue(values) ? mistakeOfFilter(className, indexes, path) : undefined)),
   ].find((found) => found !== undefined);
   if (mistake !== undefined) throw new RaftError("ERR_INVALID_OPTION", mistake);

@@ -31,7 +31,7 @@ export async function describeModule(
   return new Map(
     Array.from(sent, ([name, { hasClasses: _, ...description }]) => [
       name,
-      { ...description, classes: catalog?.get(name)?.classes ?? new Classes() },
+      { ...description, classes: catalog?.get(name)?.classes ?? new Classes(), sample: catalog?.get(name)?.sample },
     ]),
   );
 }

@@ -84,7 +84,7 @@ function serve(runner: InstanceRunner, catalog: Catalog, request: RunnerRequest,
     case "describe":
       return new Map(
         Array.from(catalog, ([name, loaded]) => {
-          const { classes, ...description } = describeClass(name, loaded);
+          const { classes, sample: _, ...description } = describeClass(name, loaded);
           return [name, { ...description, hasClasses: classes.size > 0 }];
         }),
       ) satisfies SentDescriptions;

@@ -31,7 +31,10 @@ export type RunnerRequest =
   | readonly ["runAside", AsideWork];
 
 /** The answer to "describe", by class name. */
-export type SentDescriptions = ReadonlyMap<string, Omit<Description, "classes"> & { readonly hasClasses: boolean }>;
+export type SentDescriptions = ReadonlyMap<
+  string,
+  Omit<Description, "classes" | "sample"> & { readonly hasClasses: boolean }
+>;
 
 /** In a result, what a call has thrown is a `SentThrown`. */
 export type RunnerReply =

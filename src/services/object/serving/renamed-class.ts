@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../../base/errors/errors.ts";
 import type { QueryOptions } from "../../../cluster/client/call-options.ts";
 import type { Description } from "../classes/description.ts";
@@ -5,34 +6,30 @@ import { classIn } from "../common/object-names.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { type OpenedClasses, positionOf } from "../store/opened-classes.ts";
-import type { SurveyStep } from "../store/survey-protocol.ts";
 
 /**
- * For a class that is new to the store. Under a new name it would start without its objects.
- * @throws RaftError `ERR_MACHINE_MODULE` if a class that has objects is not opened, has the same fields, and is not known to have
- * only other methods; the errors of `Session`.
+ * For a class that is new to the store. Under a new name it would start without its objects. Only the sole owner of a directory
+ * can tell: in a shared store, a class that it lacks may be that of another service.
+ * @throws RaftError `ERR_MACHINE_MODULE` if a class that has objects is not opened, and was last opened with the same version,
+ * fields and methods; the errors of `Session`.
  */
 export async function checkRenamedClass(
-  { session, descriptions }: FeatureHost,
+  { session, descriptions, isAlone, isReadOnly }: FeatureHost,
   name: string,
-  { version, constructed: { names }, methods }: Description,
+  { version, constructed, methods }: Description,
   options: QueryOptions,
 ): Promise<void> {
-  if (names.length === 0) return;
+  if (isReadOnly || !isAlone()) return;
   for await (const other of storedClasses(session, options)) {
     if (descriptions.has(other)) continue;
-    // After an import, only the objects show their fields. The first step of a survey is a sample of them.
-    const { populations } = await ask<SurveyStep>(session, { ask: "survey", class: other }, options);
-    const classes = [version, ...populations.map((one) => one.version)].map((one) => [other, one] as const);
-    const records = await ask<OpenedClasses[]>(session, { ask: "opened", classes }, options);
-    const shapes = [...records.map(({ known, last }) => known[last] ?? []), ...populations.map(({ fields }) => fields)];
-    const former = records.flatMap(({ traits }) => traits?.methods ?? []);
-    if (positionOf(names, shapes) === -1) continue;
-    if (former.length > 0 && !former.some((method) => methods.includes(method))) continue;
+    const query = { ask: "opened", classes: [[other, version]] } as const;
+    const [{ known, last, traits }] = await ask<[OpenedClasses]>(session, query, options);
+    if (positionOf(constructed.names, known) !== last || !isDeepStrictEqual(traits?.methods, methods.toSorted()))
+      continue;
     throw new RaftError(
       "ERR_MACHINE_MODULE",
-      `${name} is new, and has the same fields as ${other}, whose objects are stored but which open() lacks. If that is a ` +
-        `rename, they would be left behind: keep the stored name, as in \`open({ ${other}: ${name} })\`. If it is not, ` +
+      `${name} is new, and has the same fields and methods as ${other}, whose objects are stored but which open() lacks. If that ` +
+        `is a rename, they would be left behind: keep the stored name, as in \`open({ ${other}: ${name} })\`. If it is not, ` +
         `pass both classes to open() once`,
     );
   }

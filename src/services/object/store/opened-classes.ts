@@ -9,7 +9,7 @@ export type OpenedClass = readonly [className: string, version: number, fields: 
 
 /** What else a later release is compared with. */
 export interface Traits {
-  /** The keys that the records in the initial values have had, by path. */
+  /** The keys of the records in the initial values, by path. */
   readonly records: readonly (readonly [path: string, keys: readonly string[]])[];
   /** What the stored objects were found to satisfy; see serving/unloadable.ts. */
   readonly demands: readonly string[];

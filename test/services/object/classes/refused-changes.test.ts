@@ -50,7 +50,6 @@ const PADDING = "this.padding = 'x'.repeat(5000);";
 describe("a key that is added to a record", () => {
   test.each([
     ["{ views: 0 }", "{ views: 0, likes: 0 }"],
-    ["{ views: 0 }", "{ likes: 0 }"],
     ["{}", "{ tags: [] }"],
     ["{ day: { views: 0 } }", "{ day: { views: 0, note: null } }"],
     ["Object.freeze({ views: 0 })", "Object.freeze({ views: 0, likes: 0 })"],
@@ -64,15 +63,6 @@ describe("a key that is added to a record", () => {
     const advised = Array.from(error.message.matchAll(/`(.*?)`/g), ([, code]: Any) => `${code};`).join("");
     const { stats } = await (await deploy(`stats = ${after}; ${advised}`)).view();
     expect(stats).toMatchObject(new Function(`return ${after}`)());
-  });
-
-  test.each([
-    ["[{ score: 0 }]", "[{ score: 0, lives: 3 }]", /players\[at\]\.lives/],
-    ["new Map([[1, { score: 0 }]])", "new Map([[1, { score: 0, lives: 3 }]])", /players\.get\(key\)\.lives/],
-  ])("is refused in %s", async (before, after, path) => {
-    const { deploy } = start();
-    await (await deploy(`players = ${before};`)).edit();
-    await expect(deploy(`players = ${after};`)).rejects.toThrow(path);
   });
 
   test("is refused by replicate", async () => {
@@ -92,6 +82,9 @@ describe("a key that is added to a record", () => {
     ["a key without a value", "{ views: 0 }", "", "{ views: 0, note: undefined }"],
     ["a record in place of null", "null", "", "{ views: 0 }"],
     ["a date as the key", "{ '2027-01-01': 0 }", "", "{ '2027-01-02': 0 }"],
+    ["a weekday as the key", "{ total: 0, monday: 0 }", "", "{ total: 0, tuesday: 0 }"],
+    ["a key of a state that no object is in", "{ tries: 0 }", "this.value = { result: 1 }", "{ tries: 0, limit: 3 }"],
+    ["a setting that was undefined", "{ host: undefined }", "", "{ host: 'a' }"],
     ["a random key", "{ ['k' + Math.random().toString(36).slice(2)]: 0 }", "", undefined],
     ["another element", "[{ days: 1 }]", "", "[{ weeks: 1 }, { days: 1 }]"],
     ["a cycle", "((one) => Object.assign(one, { self: one, all: [one, one] }))({})", "", undefined],
@@ -102,10 +95,11 @@ describe("a key that is added to a record", () => {
   });
 
   test("accepts a rollback, and objects whose class was not recorded", async () => {
-    const { deploy, deployEarlier } = start();
+    const { open, deploy, deployEarlier } = start();
     await (await deployEarlier("stats = { views: 0, likes: 0 };")).run("this.stats = { views: 1 }");
+    await (await open("stats = { views: 0, likes: 0 };")).get("2").edit();
     for (const keys of ["views: 0, likes: 0", "views: 0", "views: 0, likes: 0"]) await deploy(`stats = { ${keys} };`);
-    await expect(deploy("stats = { views: 0, shares: 0 };")).rejects.toThrow("stats.shares");
+    await expect(deploy("stats = { views: 0, likes: 0, shares: 0 };")).rejects.toThrow("stats.shares");
   });
 });
 
@@ -174,38 +168,42 @@ describe("unchanged code cannot store what it would not load", () => {
 });
 
 describe("a class under a new name", () => {
-  test("is refused, until both have been opened together", async () => {
-    const { cluster, open, deployEarlier } = start();
-    await (await deployEarlier("count = 0;", "Account0")).edit();
-    await (await deployEarlier("other = 0;", "Account")).edit();
-    await expect(open("count = 0;", {}, "Wallet")).rejects.toMatchObject(refusal(/open\(\{ Account0: Wallet \}\)/));
+  const ALONE = { isAlone: true };
+
+  test("is refused by the sole owner, until both have been opened together", async () => {
+    const { cluster, open } = start();
+    await (await open("count = 0;", {}, "Account0")).get("1").edit();
+    await (await open("other = 0;", {}, "Account")).get("1").edit();
+    await expect(open("count = 0;", ALONE, "Wallet")).rejects.toMatchObject(refusal(/open\(\{ Account0: Wallet \}\)/));
     await cluster.openMany({ Account0: classOf("count = 0;"), Wallet: classOf("count = 0;") });
-    expect(await (await open("count = 0;", {}, "Wallet")).get("1").edit()).toBe(1);
+    expect(await (await open("count = 0;", ALONE, "Wallet")).get("1").edit()).toBe(1);
   });
 
-  test("is accepted if the other one has no objects, other fields or other methods", async () => {
-    const { cluster, open } = start();
-    await open("count = 0;", {}, "Unused");
+  test.each([
+    ["in a shared store", "count = 0;", {}],
+    ["in a read-only process", "count = 0;", { ...ALONE, readOnly: true }],
+    ["with other fields", "total = 0;", ALONE],
+    ["with a further method", "count = 0; add() {}", ALONE],
+    ["if the equal one has no objects", "unused = 0;", ALONE],
+    ["if the methods of the other one are unknown", "earlier = 0;", ALONE],
+  ])("is accepted %s", async (_, members, options) => {
+    const { open, deployEarlier } = start();
+    await open("unused = 0;", {}, "Unused");
+    await (await deployEarlier("earlier = 0;", "Earlier")).edit();
     await (await open("count = 0;", {}, "Account")).get("1").edit();
-    await open("total = 0;", {}, "Wallet");
-    class Counter {
-      edits = 0;
-      count = 0;
-      add() {}
-    }
-    expect(await (await cluster.openMany({ Counter })).Counter.exists("1")).toBe(false);
+    expect(await (await open(members, options, "Wallet")).exists("1")).toBe(false);
   });
 });
 
 describe("a path that leads to a getter of a listed class", () => {
   const PRICED = "cents = 1; get value() { return this.cents; }";
   const INDEXED = "static indexes = { by: ['line.value'] };";
+  const INITIAL = "constructor() { this.line = new this.constructor.classes.Line(); }";
   const GETTER = /'line\.value'.*value is a getter of Line.*\(cents\)/;
 
   test("is refused in an index, as soon as the sample, a call or a stored object shows it", async () => {
     const { deploy } = start();
-    const initial = "constructor() { this.line = new this.constructor.classes.Line(); }";
-    await expect(deploy(listing(PRICED, INDEXED + initial))).rejects.toMatchObject(refusal(GETTER));
+    await expect(deploy(listing(PRICED, INDEXED + INITIAL))).rejects.toMatchObject(refusal(GETTER));
     const indexed = await deploy(listing(PRICED, INDEXED));
     await expect(indexed.run("this.line = new Line()")).rejects.toMatchObject(refusal(GETTER));
     expect(await indexed.view()).toEqual({ edits: 0, line: null });
@@ -213,11 +211,9 @@ describe("a path that leads to a getter of a listed class", () => {
     await expect(deploy(listing(PRICED, INDEXED))).rejects.toMatchObject(refusal(GETTER));
   });
 
-  test("is refused in a sum and in a filter", async () => {
-    const things = await start().open(listing(PRICED, "static indexes = { all: ['edits'] };"));
+  test("is refused in a sum and in a filter, if the sample shows it", async () => {
+    const things = await start().open(listing(PRICED, `static indexes = { all: ['edits'] }; ${INITIAL}`));
     await things.get("1").edit();
-    expect(await things.sum("all", "line.value")).toBe(0);
-    await things.get("2").run("this.line = new Line()");
     await expect(things.sum("all", "line.value")).rejects.toThrow(GETTER);
     await expect(things.count("all", { filter: { "line.value": 1 } })).rejects.toThrow(GETTER);
     expect(await things.sum("all", "line.cents")).toBe(1);
@@ -267,6 +263,7 @@ describe("an initial value of an absent object that a call has read", () => {
     ["crypto.randomUUID()", ""],
     ["crypto.randomUUID()", "static reads = ['read', 'count'];"],
     ["Math.random() < 0.5", ""],
+    ["Date.now() + '-' + ++this.constructor.next + '-' + crypto.randomUUID()", "static next = 0;"],
     ["{ at: new Date(), bytes: crypto.getRandomValues(new Uint8Array(4)) }", ""],
   ])("stays if it was drawn: %s %s", async (value, reads) => {
     const { open } = start();
@@ -292,14 +289,22 @@ describe("an initial value of an absent object that a call has read", () => {
     expect(await reading).toBe((await things.fields("1")).value);
   });
 
-  test.each(["new Date()", "Date.now()", "performance.now()", "new Date().toISOString()", "NaN", "{ list: [] }"])(
-    "creates nothing if it is %s",
-    async (value) => {
-      const things = await start().open(`value = ${value}; ${READ}`);
-      await things.get("1").read();
-      expect(await things.exists("1")).toBe(false);
-    },
-  );
+  test.each([
+    "new Date()",
+    "Date.now()",
+    "performance.now()",
+    "new Date().toISOString()",
+    "NaN",
+    "{ list: [] }",
+    "++this.constructor.next",
+    "'order-' + ++this.constructor.next",
+    "{ number: ++this.constructor.next / 4, left: 100 - this.constructor.next }",
+    "new Date(59_990 + this.constructor.next++).toISOString()",
+  ])("creates nothing if it is %s", async (value) => {
+    const things = await start().open(`static next = 0; value = ${value}; ${READ}`);
+    await things.get("1").read();
+    expect(await things.exists("1")).toBe(false);
+  });
 
   test("is still answered in a read-only process", async () => {
     const { open } = start();
