@@ -3,12 +3,15 @@ import { quote } from "../common/limits.ts";
 import { methodName } from "../common/object-names.ts";
 import type { ScheduleOptions } from "../methods/in-methods.ts";
 import { DELETE, type Effect, RENEW, TIMER, type Timer } from "../store/protocol.ts";
+import { timerName } from "./runner.ts";
 
 /**
  * For each effect that sets a repeating timer under its default key: the timer's schedule and arguments, and the list to
  * which it was added. A constructor has a list of its own, so a method may replace its timer in the call that creates the object.
  */
 const defaults = new WeakMap<Effect, { readonly definition: string; readonly effects: readonly Effect[] }>();
+/** By such a list, and the name of a timer: all its definitions. A list is long, so it is searched only if they differ. */
+const definitions = new WeakMap<readonly Effect[], Map<string, Set<string>>>();
 
 /**
  * Checks an effect that is about to set a repeating timer under its default key, which is its method's name. Setting an equal
@@ -20,6 +23,9 @@ export function checkDefaultKey(effects: readonly Effect[], effect: Effect, time
   const [, object] = effect;
   const { method, given, everyMs, cron, timeZone } = timer;
   const definition = JSON.stringify([given, everyMs, cron, timeZone, when.in, when.at?.valueOf()]);
+  defaults.set(effect, { definition, effects });
+  const ofCall = definitions.getOrInsertComputed(effects, () => new Map());
+  if (ofCall.getOrInsert(timerName(object, method), new Set()).add(definition).size === 1) return;
   const last = effects.findLast(
     ([op, name, key]) => name === object && (op === DELETE || ((op === TIMER || op === RENEW) && key === method)),
   );
@@ -28,5 +34,4 @@ export function checkDefaultKey(effects: readonly Effect[], effect: Effect, time
     const problem = `this call has already set another repeating timer for ${methodName(object, method)}(), which ${quote(when)} would replace`;
     throw new Misuse(`schedule: ${problem}: give each its own \`key\`, or pass key: ${quote(method)} to replace it`);
   }
-  defaults.set(effect, { definition, effects });
 }

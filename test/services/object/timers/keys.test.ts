@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { deleteObject, enqueue, objectOf, type ScheduleOptions, schedule, unschedule } from "../../../../src/index.ts";
-import { TIMER } from "../../../../src/services/object/store/protocol.ts";
+import { checkDefaultKey } from "../../../../src/services/object/runner/default-keys.ts";
+import { type Effect, TIMER } from "../../../../src/services/object/store/protocol.ts";
 import { listTimers } from "../../../../src/services/object/store/work/timers.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
 import { all } from "../fixtures/classes.ts";
@@ -150,6 +151,13 @@ describe("repeating timers under one default key", () => {
     await using app = await new MemoryCluster().openMany({ Order }, { runTimers: false });
     await Promise.all([app.Order.get("a").run([DAILY, "of an earlier call"]), app.Order.get("a").run(...steps)]);
     expect(await all(app.listTimers())).toMatchObject([{ key: "expire", args: ["last"] }]);
+  });
+
+  test("the timers of many objects are checked without a search of the call's effects", () => {
+    const timer = { method: "expire", given: "[[]]", everyMs: DAY, at: DAY, due: DAY };
+    const effects = new Proxy<Effect[]>([], { get: () => expect.unreachable("the effects were read") });
+    for (const id of "abab") checkDefaultKey(effects, [TIMER, `Order/${id}`, "expire", timer], timer, DAILY);
+    expect(() => checkDefaultKey(effects, [TIMER, "Order/a", "expire", timer], timer, { in: 1 })).toThrow("were read");
   });
 
   test("a timer of the constructor, an undone method, a deleted object or another object does not count", async () => {
