@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { cancelTask, enqueue, eraseObject, objectOf, schedule } from "../../../../src/index.ts";
 import { originPrefix } from "../../../../src/services/object/store/keys.ts";
 import {
@@ -98,6 +98,16 @@ test.each([true, false])("a method may catch the refusal of eraseObject (answers
   await app.Customer.get("5").mail();
   expect(await app.Customer.get("office").closeOthers(ids)).toEqual(["5"]);
   expect((await app.Customer.list()).ids).toEqual(["5"]);
+});
+
+test("erasures that each enqueue a task share their commits", async () => {
+  const cluster = new MemoryCluster();
+  await using app = await cluster.openMany({ Customer }, { answersAtOnce: true });
+  const customers = numbers(20).map((id) => app.Customer.get(String(id)));
+  await Promise.all(customers.map((customer) => customer.plan()));
+  const propose = vi.spyOn(cluster.store, "propose");
+  await Promise.all(customers.map((customer) => customer.leave()));
+  expect(propose.mock.calls.length).toBeLessThan(10);
 });
 
 test("a timer that erases its object is retried until the task of an earlier timer has ended", async () => {
