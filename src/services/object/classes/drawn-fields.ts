@@ -11,7 +11,7 @@ import { sampleOf } from "./sample.ts";
 /** The toss of a coin goes unnoticed in so many samples with a probability of 1 in 200,000. */
 const SAMPLES = 32;
 /** The numbers in a text, and what is between them. */
-const PARTS = /\d+(?:\.\d+)?|\D+/g;
+const PARTS = /-?\d+(?:\.\d+)?|[^\d-]+/g;
 
 const cache = new WeakMap<ObjectClass, readonly string[]>();
 
@@ -34,7 +34,7 @@ function isDrawn(texts: readonly string[]): boolean {
   const steps: { rises: number; falls: number; last: string | number }[] = [];
   for (const text of texts) {
     for (const [at, found] of (text.match(PARTS) ?? []).entries()) {
-      const part = /^\d/.test(found) ? Number(found) : found;
+      const part = /\d/.test(found) ? Number(found) : found;
       const { rises = 0, falls = 0, last = part } = steps[at] ?? {};
       steps[at] = { rises: rises + Number(part > last), falls: falls + Number(part < last), last: part };
     }

@@ -34,7 +34,7 @@ export async function checkAddedKeys(
   for await (const { version: its, fields } of stored) {
     const isLacking = added.some(({ path, former, key }) => {
       const record = path.split(".").reduce<unknown>((value, step) => Reflect.get(Object(value), step), fields);
-      return isObject(record) && former.every((one) => one in record) && !(key in record);
+      return isObject(record) && former.every((one) => Object.hasOwn(record, one)) && !Object.hasOwn(record, key);
     });
     if (its !== version || !isLacking) continue;
     const paths = added.map(({ path, key }) => `${path}.${key}`).join(", ");

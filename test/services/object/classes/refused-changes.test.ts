@@ -297,6 +297,7 @@ describe("an initial value of an absent object that a call has read", () => {
     "NaN",
     "{ list: [] }",
     "++this.constructor.next",
+    "10 - this.constructor.next++",
     "'order-' + ++this.constructor.next",
     "{ number: ++this.constructor.next / 4, left: 100 - this.constructor.next }",
     "new Date(59_990 + this.constructor.next++).toISOString()",
@@ -304,6 +305,11 @@ describe("an initial value of an absent object that a call has read", () => {
     const things = await start().open(`static next = 0; value = ${value}; ${READ}`);
     await things.get("1").read();
     expect(await things.exists("1")).toBe(false);
+  });
+
+  test("keeps its plain fields in a method of `reads`", async () => {
+    const read = "static reads = ['read']; read() { return Object.getOwnPropertyDescriptor(this, 'edits').value; }";
+    expect(await (await start().deploy(read)).read()).toBe(0);
   });
 
   test("is still answered in a read-only process", async () => {
