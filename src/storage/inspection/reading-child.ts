@@ -1,4 +1,5 @@
 import { type ChildProcess, fork } from "node:child_process";
+import { fileURLToPath } from "node:url";
 import { RaftError } from "../../base/errors/errors.ts";
 import { printed } from "../../base/errors/thrown.ts";
 import { removeTree } from "../../base/system/busy-files.ts";
@@ -179,7 +180,7 @@ function start(task: ReadingTask, output: ReadingOptions["output"]): ChildProces
   // connects to nothing, and loading extra certificates can triple the time that Node takes to start.
   const { NODE_OPTIONS: _options, NODE_EXTRA_CA_CERTS: _certificates, ...env } = process.env;
   try {
-    const child = fork(ownModule("storage/inspection/reading-process"), {
+    const child = fork(fileURLToPath(ownModule("storage/inspection/reading-process")), {
       execArgv: [],
       env,
       serialization: "advanced",
