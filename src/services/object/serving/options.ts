@@ -19,8 +19,8 @@ export interface CommonObjectOptions {
   /** Whether this process counts its calls and attempts, for `activity()`, the metrics and `health()`. Default true. */
   readonly activity?: boolean | undefined;
   /**
-   * Whether this process leaves the stored state as it is, for a script, a canary or a restored copy. It migrates objects
-   * only in memory, defines no index, and ignores `runTimers` and `eventRetentionMs`. Whatever would change anything
+   * Whether this process changes nothing, as for a script, a canary or a restored copy. It migrates objects
+   * only in memory, defines no index, and ignores `runTimers` and `eventRetentionMs`. Any change
    * rejects with `ERR_READ_ONLY`. So does the start, if the directory or prefix is empty or has an earlier format.
    * It never restores from `archive`, and ignores that option without `attach` or `wait: "all"`. Default false.
    */
