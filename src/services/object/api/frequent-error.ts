@@ -50,7 +50,21 @@ async function addStored(served: Served, filter: WorkFilter, texts: Counts, grou
 /** An error that quotes an id has another text each time. So the texts that do not repeat count together, as their group. */
 function mostFrequent(texts: Counts, groups: Counts): string | undefined {
   for (const [text, count] of texts) if (count > 1) add(groups, errorGroupOf(text), -count);
-  return [...texts, ...groups].sort(([, one], [, other]) => other - one)[0]?.[0];
+  const error = highest([...texts, ...groups]);
+  const members = [...texts].filter(([text, count]) => count <= 1 && errorGroupOf(text) === error);
+  return typicalOf(members.map(([text]) => text)) ?? error;
+}
+
+/** The text whose words most of the others share. It stands for its group, which would also hide a status code. */
+function typicalOf(texts: readonly string[]): string | undefined {
+  const wordsOf = (text: string) => [...new Set(text.split(/\W+/))];
+  const counts: Counts = new Map();
+  for (const word of texts.flatMap(wordsOf)) add(counts, word, 1);
+  return highest(texts.map((text) => [text, wordsOf(text).reduce((sum, word) => sum + (counts.get(word) ?? 0), 0)]));
+}
+
+function highest(counts: [string, number][]): string | undefined {
+  return counts.sort(([, one], [, other]) => other - one)[0]?.[0];
 }
 
 function add(counts: Counts, error: string, count: number): void {

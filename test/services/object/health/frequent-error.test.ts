@@ -29,7 +29,8 @@ test.each(["send", "sendOnce", "plan", "run"] as const)(
     for (const [errors, named] of [
       [[...times(25, "status 503"), "status 400"], "status 503"],
       [[...times(9, "status 503"), ...times(9, "status 400"), ...times(12, "timeout")], "timeout"],
-      [[...times(30, "no account #"), ...times(20, "timeout")], "no account *"],
+      [[...times(30, "no account #"), ...times(20, "timeout")], "no account "],
+      [["400 for order 1", ...times(30, "503 for order #"), "400 for order 2"], "503 for order "],
     ] as const) {
       await using app = await openInMemory({ Job }, QUIET);
       await app.work("mail", (error: string) => Promise.reject(new Error(error)));
