@@ -8,6 +8,7 @@ import { cellOf } from "../../../src/services/dashboard/data/lists/csv.ts";
 import { type Dashboard, dashboard } from "../../../src/services/dashboard/index.ts";
 import { performance } from "../../../src/timers.ts";
 import { openInMemory } from "../../../src/tools/testing/index.ts";
+import { withoutPasses } from "../object/fixtures/without-passes.ts";
 import { Invoice, invoice, Plain } from "./fixtures/invoices.ts";
 import { inExpress, inFastify, inNode } from "./servers.ts";
 import { senderOf, type Visited, visit } from "./visitor.ts";
@@ -29,13 +30,13 @@ async function openWith(name: "Invoice" | "Plain", rows: readonly Row[], stepMs 
   onTestFinished(() => clock.mockRestore());
   const objects = app[name] as typeof app.Invoice;
   if (stepMs > 0) {
-    const [fields, find] = [objects.loaded.bind(objects), objects.find.bind(objects)];
+    const [fields, find] = [objects.loaded.bind(objects), objects.findStep.bind(objects)];
     vi.spyOn(objects, "loaded").mockImplementation((id, options) => {
       now += stepMs / 1_000;
       return fields(id, options);
     });
-    vi.spyOn(objects, "find").mockImplementation((index, options) => {
-      if (options?.limit !== 1) now += stepMs;
+    vi.spyOn(objects, "findStep").mockImplementation((index, options) => {
+      now += stepMs;
       return find(index, options);
     });
   }
@@ -155,7 +156,7 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
 test("an index spares the reading of objects, and its search leads to the filter", async () => {
   const rows = range(3_300).map((at) => ({ ...invoice(at), cents: at === 3_297 ? undefined : 0.1 }));
   const { filter, objects, send } = await openWith("Invoice", rows);
-  const [fields, find] = [vi.spyOn(objects, "loaded"), vi.spyOn(objects, "find")];
+  const [fields, find] = [vi.spyOn(objects, "loaded"), vi.spyOn(objects, "findStep")];
   const paid = { ...where("status", "is", "paid"), sum: "cents" };
   expect((await filter(paid)).text).toMatch(
     /1 object has no cents.*Found 1,100 objects. Total of cents: 109.9Download/s,
@@ -165,6 +166,28 @@ test("an index spares the reading of objects, and its search leads to the filter
   expect(find.mock.calls.filter(([, options]) => options?.after !== undefined)).toEqual([]);
   const found = await visit(send, "/ops/objects?class=Invoice&index=byStatus&key0=paid&key1=north");
   expect((await found.click("Count, total or download")).text).toContain("Found 550 objects");
+});
+
+test("a rare value of an index's second field does not hold up the page", async () => {
+  const rows = range(2_100).map((at) => ({ status: "paid", branch: at === 2_099 ? "west" : "north" }));
+  const { send } = await openWith("Invoice", rows, 1_000);
+  const rare = "field0=status&test0=is&value0=paid&field1=branch&test1=is&value1=west";
+  const { text } = await visit(send, `/ops/objects?class=Invoice&${rare}`);
+  expect(text).toContain("not complete");
+});
+
+test("a list stores a compatible migration, so that a random value stays", async () => {
+  class Next extends Invoice {
+    static version = 1;
+    static compatibleSince = 0;
+    token = crypto.randomUUID();
+    migrate(): void {}
+  }
+  onTestFinished(withoutPasses());
+  const { app: old } = await openWith("Invoice", [invoice(0)]);
+  await using app = await openInMemory({ Invoice: Next }, { from: old });
+  const { html } = await visit(senderOf(dashboard(app)), "/objects.csv?class=Invoice");
+  expect(html).toContain(`,${(await app.Invoice.fields(idOf(0)))?.token}`);
 });
 
 test("an index that cannot answer is not needed", async () => {

@@ -27,6 +27,7 @@ export interface AnyObjects
   ): Record<string, (...args: unknown[]) => Promise<unknown>>;
   fields(id: string, options: ObjectCallOptions): Promise<Fields | undefined>;
   find(index: string, options: PageOptions & ObjectCallOptions): Promise<IndexPage<Fields>>;
+  findStep: AnyObjects["find"];
   count(index: string, options: RangeOptions & ObjectCallOptions): Promise<number>;
   groups(
     index: string,

@@ -12,8 +12,8 @@ export interface LoadedObject {
 }
 
 /**
- * Reads one object, whatever the others of its class await. New fields are stored, so that a random initial value stays. A
- * migration runs on a copy, since storing it may lock another release out.
+ * Reads one object, whatever the others of its class await. What loading changes is stored, so that a random initial value
+ * stays, unless that would lock another release out.
  * @returns undefined if it does not exist.
  * @throws RaftError `ERR_MACHINE_MODULE` if the class cannot load it; as a call does.
  */
@@ -23,14 +23,13 @@ export async function readLoaded(
   object: string,
   options: QueryOptions,
 ): Promise<LoadedObject | undefined> {
-  const read = (...args: string[]) => callBuiltin<string | undefined>(served, "fields", object, options, args);
-  const stored = await read();
+  const read = (method: "fields" | "migrated") => callBuiltin<string | undefined>(served, method, object, options);
+  const stored = await read("fields");
   if (stored === undefined) return undefined;
   const { version: storedVersion, fields } = parseWhole(stored);
   // Unless the fields are fixed, only the object's own constructor can tell whether it lacks one.
   const hasAll = constructed.isFixed && constructed.names.every((name) => Object.hasOwn(fields, name));
   if (storedVersion === version && hasAll) return { version, fields: fieldsOf(stored, undefined, classes) };
-  if (storedVersion === version) await callBuiltin(served, "load", object, options);
   const text = await read("migrated");
   return text === undefined
     ? undefined

@@ -134,7 +134,13 @@ export async function* indexSteps(
   if (ranges.length === 0) return yield { items: [], next: undefined };
   for (let at: Position | undefined = from; at !== undefined;) {
     const { range, after }: Position = at;
-    const { items, next } = await objects.find(index.name, { ...ranges[range], after, select, limit: 1_000, ...READ });
+    const { items, next } = await objects.findStep(index.name, {
+      ...ranges[range],
+      after,
+      select,
+      limit: 1_000,
+      ...READ,
+    });
     at = next !== undefined ? { range, after: next } : range + 1 < ranges.length ? { range: range + 1 } : undefined;
     yield { items, next: at };
   }
