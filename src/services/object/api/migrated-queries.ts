@@ -51,10 +51,16 @@ export class MigratedQueries {
    */
   over(askIndex: AskIndex, options: QueryOptions): AskIndex {
     const { consistency: _, ...limits } = options;
+    // All requests of a query share the deadline of the first that needs a migration.
+    let until: number | undefined;
+    const answer: AskIndex = (query) => {
+      const own = performance.now() + (limits.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs);
+      return this.#answer(askIndex, query, limits, () => (until ??= own));
+    };
     return (query) =>
       query.ask === "find" || query.ask === "search"
-        ? this.#page(askIndex, query, limits, !this.#served.isReadOnly)
-        : this.#answer(askIndex, query, limits);
+        ? this.#page(answer, query, limits, !this.#served.isReadOnly)
+        : answer(query);
   }
 
   /** Waits for a running pass that changes the keys of an index. It starts none. @returns the limits with the time that is left. */
@@ -74,7 +80,7 @@ export class MigratedQueries {
    * that are behind, so their texts are migrated instead, as are those whose migration may not be stored.
    */
   async #page(askIndex: AskIndex, query: FindQuery, limits: Limits, mayLoad: boolean): ReturnType<AskIndex> {
-    const page = await this.#answer(askIndex, query, limits);
+    const page = await askIndex(query);
     if (!("items" in page) || page.layouts === undefined) return page;
     const unmigrated = await this.#unmigrated(page.layouts, limits);
     const behind = unmigrated.affects(query.select) ? behindAmong(page.items, this.#class) : [];
@@ -95,17 +101,17 @@ export class MigratedQueries {
   }
 
   /** An answer from a version of the store in which no object that could change it is behind. */
-  async #answer(askIndex: AskIndex, query: IndexQuery, limits: Limits): ReturnType<AskIndex> {
-    const until = performance.now() + (limits.timeoutMs ?? DEFAULT_OPTIONS.timeoutMs);
-    const wait = this.#waiter(limits, until);
+  async #answer(askIndex: AskIndex, query: IndexQuery, limits: Limits, deadline: () => number): ReturnType<AskIndex> {
+    const wait = this.#waiter(limits, deadline);
     // The replica tests its recent changes only while the layouts call for that.
     let since = this.#checked?.unmigrated.isEmpty === false ? this.#catchUp.since : undefined;
     for (let hasWaited = false; ;) {
-      const answer = await askIndex(since ? { ...query, behind: { wanted: wantedBy(this.#class), since } } : query);
+      const wanted = since && wantedBy(this.#class, await this.#pathsOf(query, limits));
+      const answer = await askIndex(wanted ? { ...query, behind: { wanted, since } } : query);
       if ("refusal" in answer) {
         if (hasWaited || !OF_VALUES.includes(answer.refusal)) return answer;
         if (!(await this.#awaitsMigration(await this.#pathsOf(query, limits), limits))) return answer;
-        await this.#await(this.#catchUp.need(), until, limits);
+        await this.#await(this.#catchUp.need(), deadline(), limits);
         hasWaited = true;
         continue;
       }
@@ -117,7 +123,7 @@ export class MigratedQueries {
       const isClean = behind === undefined || (behind.written !== undefined && behind.objects.length === 0);
       if (refusal === undefined || (since !== undefined && isClean)) return answer;
       const [first] = behind?.objects ?? [];
-      if (since !== undefined && performance.now() >= until) throw this.#catchUp.lateError();
+      if (since !== undefined && performance.now() >= deadline()) throw this.#catchUp.lateError();
       // By the time that a list of objects is loaded, a busy release has added to it. A batch finds them under the commit lease.
       const loadedAt = first && (await callBuiltin<Version | false>(this.#served, "catch up", first, limits));
       if (!loadedAt && (since !== undefined || this.#catchUp.since === undefined)) await wait(refusal, layouts);
@@ -126,14 +132,14 @@ export class MigratedQueries {
   }
 
   /** A function that waits for a round. It throws the refusal if the previous one has changed nothing. */
-  #waiter(limits: Limits, until: number) {
+  #waiter(limits: Limits, deadline: () => number) {
     let tried: readonly [CatchUp, LayoutsText] | undefined;
     return async (refusal: RaftError, layouts: LayoutsText) => {
       const catchUp = this.#catchUp;
       const isInVain = tried?.[0] === catchUp && tried[1] === layouts && catchUp.since === undefined;
       if (isInVain || this.#served.isReadOnly || (tried && catchUp.hasObstacle)) throw catchUp.lastingError(refusal);
       tried = [catchUp, layouts];
-      await this.#await(catchUp.need(), until, limits);
+      await this.#await(catchUp.need(), deadline(), limits);
     };
   }
 

@@ -11,7 +11,7 @@ import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { lagOf, wantedBy } from "../runner/unmigrated.ts";
 import type { Behind, BehindRequest } from "../store/behind-protocol.ts";
 import type { Layouts, Version } from "../store/protocol.ts";
-import { Pass } from "./pass.ts";
+import { MAX_LOADS, Pass } from "./pass.ts";
 
 /*
  * A pass removes the layout of another release only if that writes no object in it meanwhile, so beside a busy release no pass
@@ -25,6 +25,8 @@ import { Pass } from "./pass.ts";
 const OPENING_STEPS = 6;
 /** Beside calls, each step is followed by a pause of this many times its duration. So the calls have three quarters of the time. */
 const PAUSE_FACTOR = 3;
+/** A step may have lasted so long because of an outage or a slow method. */
+const MAX_PAUSE_MS = 5_000;
 const RETRY_MS = 200;
 
 /** What it needs of the objects that a process serves; see `Served`. */
@@ -52,7 +54,7 @@ export class CatchUp {
   #needed: Promise<void> | undefined;
   /** The calls of `migrateAll`, for which rounds wait. */
   #manual: Promise<unknown> | undefined;
-  /** The latest pass over all objects, until `migrateAll` has reported it. */
+  /** The latest pass over all objects, for its progress. */
   #pass: Pass | undefined;
   /** An object that the last round has skipped, or has failed to load. Another pass is pointless while that stays so. */
   #obstacle: { readonly object: string; readonly error?: RaftError } | undefined;
@@ -119,15 +121,11 @@ export class CatchUp {
   async migrateAll(options: Pick<QueryOptions, "signal">): ReturnType<Pass["loadAll"]> {
     const pass = new Pass(this.#host, this.#name, options);
     const { promise, resolve } = Promise.withResolvers<void>();
-    const before = this.#pass;
     this.#pass = pass;
     this.#manual = this.#manual?.then(() => promise) ?? promise;
     try {
-      const { objects, failed } = await pass.loadAll();
-      // The result does not depend on whether the pass of `open` has ended first.
-      return { objects: objects || (before?.visited ?? 0), failed };
+      return await pass.loadAll();
     } finally {
-      if (this.#pass === pass) this.#pass = undefined;
       this.#obstacle = undefined;
       resolve();
     }
@@ -209,11 +207,10 @@ export class CatchUp {
   /** Loads what was written after `since`. Once the other release writes no more, a pass without a scan removes its layout. */
   async #loadWritten(pass: Pass): Promise<void> {
     const step = async () => {
-      const { next, loaded } = await this.#retry(() => this.#step(this.since, [], false));
-      this.since = next;
-      return loaded;
+      this.since = (await this.#retry(() => this.#step(this.since, [], false))).next;
     };
-    if ((await step()) > 0 || !this.isUnsettled) return;
+    await step();
+    if (!this.isUnsettled) return;
     this.#isWritten = false;
     await this.#retry(() => pass.begin());
     await step();
@@ -227,7 +224,9 @@ export class CatchUp {
     const first = await this.#retry(() => pass.begin());
     let since = this.#isShared ? first : undefined;
     const load = async (names: readonly string[]) => {
-      since = (await this.#step(since, names, mayLockOut)).next;
+      const { next, loaded } = await this.#step(since, names, mayLockOut);
+      since = next;
+      return loaded;
     };
     const otherCalls = () => tally().ok + tally().failed - this.#loads;
     for (let calls = otherCalls(); ;) {
@@ -237,8 +236,8 @@ export class CatchUp {
       // The calls of other processes cannot be counted.
       const hasCalls = this.#isShared || calls !== otherCalls();
       calls = otherCalls();
-      if (this.#opening === undefined)
-        await sleep(clock, hasCalls ? PAUSE_FACTOR * (clock.now() - began) : 0, stopping);
+      const pauseMs = hasCalls ? Math.min(MAX_PAUSE_MS, PAUSE_FACTOR * (clock.now() - began)) : 0;
+      if (this.#opening === undefined) await sleep(clock, pauseMs, stopping);
       else if (--this.#opening.steps === 0) this.#opening.resolve();
       // Another process, or `migrateAll`, may have completed a pass.
       if (!(await this.#hasWork(cause))) return;
@@ -254,7 +253,8 @@ export class CatchUp {
     // Unless the fields are fixed, only an object's own constructor can tell whether it lacks one.
     const names = this.#class.constructed.isFixed ? objects : [...new Set([...among, ...objects])];
     this.#isWritten ||= Boolean(written);
-    await Promise.all(names.map((object) => this.#load(object, mayLockOut)));
+    for (let at = 0; at < names.length; at += MAX_LOADS)
+      await Promise.all(names.slice(at, at + MAX_LOADS).map((object) => this.#load(object, mayLockOut)));
     const isComplete = written !== undefined && this.#obstacle === undefined;
     return { next: isComplete ? version : undefined, loaded: names.length };
   }

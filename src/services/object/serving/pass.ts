@@ -11,9 +11,11 @@ import { callBuiltin, type Target } from "../executor/stubs.ts";
 import { isAhead, isBehind, layoutOf } from "../runner/unmigrated.ts";
 import { BEGIN_PASS, END_PASS, type Layouts, type LayoutsText, type Query } from "../store/protocol.ts";
 
-/** The limits of a step, in objects and in stored characters. Calls that arrive during a step wait for it. */
+/** How many objects are loaded at once. Calls that arrive meanwhile wait for them. */
+export const MAX_LOADS = 256;
+/** The limits of a step, in objects and in stored characters. */
 const FIRST_STEP = 8;
-const MAX_STEP = 256;
+const MAX_STEP = 4_096;
 const STEP_LENGTH = 1 << 20;
 const PROGRESS_MS = 2_000;
 /** How many failures a result lists. */
@@ -37,6 +39,8 @@ export class Pass {
   readonly #options: Pick<QueryOptions, "signal">;
   #number = 0;
   #last: string | undefined;
+  /** The last object when its first step began. Otherwise it would follow ascending ids for as long as objects are created. */
+  #through: string | undefined;
   #limit = FIRST_STEP;
   #reportedAt = performance.now();
 
@@ -57,7 +61,7 @@ export class Pass {
         if (failed.length < MAX_FAILED) failed.push({ id: idIn(object), error });
       });
     await this.begin();
-    while (await this.step((names) => Promise.all(names.map(load))));
+    while (await this.step(async (names) => (await Promise.all(names.map(load))).length));
     if (failed[0] !== undefined) this.#host.warn(failed[0].error);
     await this.end(failed);
     return { objects: this.visited, failed };
@@ -71,17 +75,25 @@ export class Pass {
     return id;
   }
 
-  /** Passes the next objects to `load`. After an error, it repeats them. @returns false if there were none. */
-  async step(load: (names: readonly string[]) => Promise<unknown>): Promise<boolean> {
+  /**
+   * Passes the next objects to `load`. After an error, it repeats them.
+   * @param load resolves with the number that it has had to load.
+   * @returns false if there were none.
+   */
+  async step(load: (names: readonly string[]) => Promise<number>): Promise<boolean> {
     const { session, inform } = this.#host;
     const prefix = nameOf(this.#name, "");
-    const query: Query = { ask: "objects", prefix, after: this.#last, limit: this.#limit, maxLength: STEP_LENGTH };
+    this.#through ??= await ask<string>(session, { ask: "last object", prefix }, this.#options);
+    const range = { prefix, after: this.#last, through: this.#through };
+    const query: Query = { ask: "objects", ...range, limit: this.#limit, maxLength: STEP_LENGTH };
     const names: string[] = await ask(session, query, this.#options);
     if (names.length === 0) return false;
-    await load(names);
+    const loaded = await load(names);
     // A migration may enlarge its objects, so the next limit follows from how many of these fit into a step now.
     const fitting: string[] = await ask(session, query, this.#options);
-    this.#limit = Math.min(MAX_STEP, 2 * Math.max(1, fitting.length));
+    // New objects need no load. A step takes more where there are many, or their creation would outrun the pass.
+    const most = Math.max(MAX_LOADS, Math.floor((MAX_LOADS * names.length) / Math.max(1, loaded)));
+    this.#limit = Math.min(MAX_STEP, most, 2 * Math.max(1, fitting.length));
     this.visited += names.length;
     this.#last = names.at(-1) as string;
     if (performance.now() - this.#reportedAt < PROGRESS_MS) return true;

@@ -91,6 +91,7 @@ function readPage(state: StateReader, object: string, from: string): RowPage {
 /**
  * The names of the objects that begin with `prefix`. It reads one row of each, and seeks past the others.
  * @param maxLength makes it read all rows, and end with the object that brings them to this many characters.
+ * @param through the last name that it may list.
  */
 export function listObjects(
   state: StateReader,
@@ -98,14 +99,16 @@ export function listObjects(
   after: string | undefined,
   limit: number,
   maxLength?: number,
+  through?: string,
 ): string[] {
+  const to = through === undefined ? undefined : `${ROW_PREFIX}${through}\x01`;
   const objects: string[] = [];
   let length = 0;
   for (let mustSeek = true; mustSeek && objects.length < limit;) {
     const last = objects.at(-1) ?? after;
     const from = last === undefined ? "" : `${ROW_PREFIX}${last}\x01`;
     mustSeek = false;
-    for (const [key, text] of state.entries({ prefix: ROW_PREFIX + prefix, from })) {
+    for (const [key, text] of state.entries({ prefix: ROW_PREFIX + prefix, from, to })) {
       const end = key.indexOf("\0");
       const object = key.slice(ROW_PREFIX.length, end);
       if (object !== objects.at(-1) && objects.push(object) === limit) return objects;
@@ -116,4 +119,10 @@ export function listObjects(
     }
   }
   return objects;
+}
+
+/** The name of the last object that begins with `prefix`. */
+export function lastObject(state: StateReader, prefix: string): string | undefined {
+  const [[key] = []] = state.entries({ prefix: ROW_PREFIX + prefix, reverse: true });
+  return key?.slice(ROW_PREFIX.length, key.indexOf("\0"));
 }

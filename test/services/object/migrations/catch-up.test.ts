@@ -1,6 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { NODE_CLOCK } from "../../../../src/base/time/clock.ts";
 import { find } from "../../../../src/index.ts";
 import type { Query } from "../../../../src/services/object/store/protocol.ts";
+import { performance } from "../../../../src/timers.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 // Objects get their new fields and migrations without a call of `migrateAll`.
@@ -73,13 +75,14 @@ async function storeOf(First: typeof Order, count: number) {
   const old = await open(First);
   await Promise.all(Array.from({ length: count }, (_, at) => old.get(`${at}`, PATIENT).place(at)));
   const read = cluster.store.read.bind(cluster.store);
-  const scans = { steps: 0, held: undefined as Promise<void> | undefined };
+  const scans = { steps: 0, held: undefined as Promise<void> | undefined, before: async (_: Query) => {} };
   vi.spyOn(cluster.store, "read").mockImplementation(async (query, options) => {
     // `open` waits for six steps of two queries each.
     if ((query as Query).ask === "objects" && "maxLength" in (query as Query) && ++scans.steps > 12) await scans.held;
+    await scans.before(query as Query);
     return read(query, options);
   });
-  return { open, old, scans };
+  return { cluster, open, old, scans };
 }
 
 describe.each([WithField, WithAssigned, Compatible])("%o", (Next) => {
@@ -148,6 +151,88 @@ describe.each([
     await orders.migrateAll();
     expect(await orders.count("byNumber", NEW)).toBe(3);
   });
+});
+
+test("migrateAll counts only its own pass", async () => {
+  const orders = await (await storeOf(Order, 3)).open(WithField);
+  expect(await orders.migrateAll()).toEqual({ objects: 0, failed: [] });
+});
+
+describe("under steady writes", () => {
+  const isScan = (query: Query) => query.ask === "objects" && query.maxLength !== undefined;
+
+  test("the pass does not follow ascending ids", async () => {
+    const { open, old, scans } = await storeOf(Order, 3);
+    let created = 0;
+    scans.before = async (query) => {
+      if (isScan(query) && created < 100) await old.get(`later ${100 + created++}`).place(1);
+    };
+    expect(await (await open(WithField)).count("byNumber", { ...NEW, ...PATIENT })).toBe(3 + created);
+    expect(created).toBeLessThan(10);
+  });
+
+  test("the pass takes longer steps where few objects are behind", async () => {
+    const { open, scans } = await storeOf(Order, MANY);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    scans.held = promise;
+    const orders = await open(WithField, { isAlone: true });
+    await Promise.all(Array.from({ length: 1_500 }, (_, at) => orders.get(`98 ${at}`, PATIENT).place(at)));
+    resolve();
+    expect(await orders.count("byNumber", { ...NEW, ...PATIENT })).toBe(MANY + 1_500);
+    expect(scans.steps).toBeLessThan(12 + 2 * 5);
+  });
+
+  test("a field that only some objects get holds up neither a query nor the pass", async () => {
+    class Conditional extends WithField {
+      declare gift?: boolean;
+      constructor(id?: string) {
+        super();
+        if (id === "first") this.gift = true;
+      }
+    }
+    const { open, old, scans } = await storeOf(Order, 3);
+    const orders = await open(Conditional);
+    await old.get("later").place(1);
+    let written = 0;
+    // Only a round has `among`. A call cannot precede a request of its own executor.
+    scans.before = async (query) => {
+      if (query.ask === "count" || "among" in query) await orders.get("0").place(++written);
+    };
+    expect(await orders.count("byNumber", { ...NEW, ...PATIENT })).toBe(4);
+    await vi.waitFor(async () => expect((await orders.health()).problems).toEqual([]), { timeout: 60_000 });
+  });
+
+  test("all steps of a count share its deadline", async () => {
+    const { open, old, scans } = await storeOf(Order, 3);
+    const orders = await open(WithField, { runTimers: false });
+    let [now, created] = [performance.now(), 0];
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
+    onTestFinished(() => clock.mockRestore());
+    const create = () => old.get(`later ${created}`, PATIENT).place(1_000 + created++);
+    scans.before = async ({ ask }) => {
+      if (ask !== "count" || created > 3_000) return;
+      now += 10_000;
+      await Promise.all(Array.from({ length: 300 }, create));
+    };
+    await expect(orders.count("byNumber", { ...NEW, timeoutMs: 65_000 })).rejects.toMatchObject(REFUSED);
+  });
+});
+
+test("a step that has lasted for an hour is not followed by a longer pause", async () => {
+  const { open, scans, cluster } = await storeOf(Order, MANY);
+  const [{ now }, skipped] = [NODE_CLOCK, { ms: 0 }];
+  const clock = vi.spyOn(NODE_CLOCK, "now").mockImplementation(() => now() + skipped.ms);
+  onTestFinished(() => clock.mockRestore());
+  const pause = Promise.withResolvers<number>();
+  cluster.after = (ms, task) => {
+    if (skipped.ms > 0 && ms >= 5_000) pause.resolve(ms);
+    return NODE_CLOCK.after(ms, task);
+  };
+  scans.before = async () => {
+    if (scans.steps === 14) skipped.ms = 3_600_000;
+  };
+  await open(WithField);
+  expect(await pause.promise).toBeLessThan(60_000);
 });
 
 test("the pass skips an object whose migrate deletes a field", async () => {
