@@ -7,7 +7,14 @@ import { UsageError } from "../text/usage-error.ts";
 import { type AnyCluster, startAnyCluster } from "./harness/any-cluster.ts";
 import { defineBench, type ProgressContext, type Row, Unmeasurable } from "./harness/bench.ts";
 import { clockOf, wait } from "./harness/clock.ts";
-import { applyConditions, CONDITION_OPTIONS, type Conditions, conditionsOf, rowUnder } from "./harness/conditions.ts";
+import {
+  applyConditions,
+  CONDITION_OPTIONS,
+  type Conditions,
+  conditionsOf,
+  hasFaults,
+  rowUnder,
+} from "./harness/conditions.ts";
 import { percentilesOf, type Sample, withOutcomes } from "./harness/figures.ts";
 import { isolated } from "./harness/isolated.ts";
 import { fill, KEYS, keyOf, keysIn, LONG_TIMEOUT, type MapKind, mapOptions } from "./harness/key-value.ts";
@@ -138,7 +145,7 @@ async function runAtRate(context: ProgressContext, setting: Setting, load: Comma
   await applyConditions(supervisor, setting.conditions);
   await wait(clockOf(supervisor), REST_MS, signal);
   const phase = async () => {
-    const measured = await whileLed(signal, supervisor, setting.conditions, (signal) =>
+    const measured = await whileLed(signal, supervisor, hasFaults(setting.conditions), (signal) =>
       openLoop(supervisor, () => call(signal), { rate, seconds, warmUp, signal }),
     );
     const run = { ...measured, incidents: cluster.incidents.take(measured.incidents) };

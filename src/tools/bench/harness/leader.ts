@@ -3,7 +3,6 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import type { AnySupervisor } from "./any-cluster.ts";
 import { Unmeasurable } from "./bench.ts";
 import { clockOf, wait } from "./clock.ts";
-import { type Conditions, hasFaults } from "./conditions.ts";
 
 /** At least ten elections with the default timeouts. */
 const MAX_LEADERLESS_MS = 3_000;
@@ -32,16 +31,16 @@ export async function requireLeader(supervisor: AnySupervisor, signal: AbortSign
 }
 
 /**
- * Runs a measurement with a signal that also aborts, with the error of {@link requireLeader}, if the conditions leave no
+ * Runs a measurement with a signal that also aborts, with the error of {@link requireLeader}, if the faults leave no
  * leader. A cluster without faults is not watched: there, a busy machine must not end the run.
  */
 export async function whileLed<Result>(
   outer: AbortSignal,
   supervisor: AnySupervisor,
-  conditions: Conditions,
+  hasFaults: boolean,
   measure: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  if (!hasFaults(conditions)) return measure(outer);
+  if (!hasFaults) return measure(outer);
   const ending = new AbortController();
   const signal = AbortSignal.any([outer, ending.signal]);
   const watch = async () => {

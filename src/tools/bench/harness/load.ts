@@ -2,7 +2,7 @@ import type { SupervisorOptions } from "../../../cluster/options/supervisor-opti
 import { type RunContext, Unmeasurable } from "./bench.ts";
 import type { MakeCall } from "./clients.ts";
 import { type BenchCluster, startCluster } from "./cluster.ts";
-import { applyConditions, type Conditions } from "./conditions.ts";
+import { applyConditions, type Conditions, hasFaults } from "./conditions.ts";
 import { type Sample, withOutcomes } from "./figures.ts";
 import { whileLed } from "./leader.ts";
 import { type ClosedLoop, closedLoop, closedLoopMicros, type LoopRun } from "./loops.ts";
@@ -34,7 +34,7 @@ export async function runLoad(context: RunContext, load: Load, loop: ClosedLoop)
   const { conditions = {} } = load;
   await applyConditions(supervisor, conditions);
   const counter = () => load.counter?.(cluster) ?? Number.NaN;
-  const run = await whileLed(signal, supervisor, conditions, (signal) =>
+  const run = await whileLed(signal, supervisor, hasFaults(conditions), (signal) =>
     closedLoop(supervisor, call, { outstanding, seconds, warmUp, signal, counter }),
   );
   return { ...run, generatorMicros, incidents: cluster.incidents.take(run.incidents) };
