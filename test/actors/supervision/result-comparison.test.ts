@@ -79,7 +79,7 @@ test("a durable machine in a temporary directory is compared too, and the log ha
   const cluster = await startCluster({ machine, logger, peers: 2 });
   await allUp(cluster);
   const recorder = new Recorder(cluster);
-  await cluster.peer("p1").query(null, PATIENT);
+  await cluster.peer("p1").query(null, { ...PATIENT, consistency: "local" });
   const { index } = await cluster.session().propose(null, PATIENT);
   await recorder.wait("results-differ");
   expect(errors).toEqual([expect.stringMatching(new RegExp(`ERR_DIVERGED: p1 and p2 .* entry ${index}\\b`))]);

@@ -216,6 +216,9 @@ test("an object that cannot be loaded is deleted and created anew in one batch",
   await (await openSteps(cluster, { Steps, at })).run("a", (self) => (self.count = 1));
   class Unloadable extends Steps {
     static readonly version = 1;
+    migrate(): void {
+      throw new Error("a bug");
+    }
   }
   const { Steps: objects } = await cluster.openMany({ Steps: Unloadable });
   const set = () => objects.get("a").run(at((self) => (self.count = 2)));
