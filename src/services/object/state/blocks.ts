@@ -158,8 +158,7 @@ export class BlockEncoder {
     const { depth } = members;
     const keys = members.keys?.slice(start, end);
     const values = members.values.slice(start, end);
-    const tally = mayStay ? { count: 0 } : undefined;
-    const stamp = { owner: pass.stamps, pass: pass.number, encoding: pass.encoding, isIntact: true, tally };
+    const stamp = { owner: pass.stamps, pass: pass.number, encoding: pass.encoding, isIntact: true };
     const encoded = pass.encode(values, depth, stamp);
     const text = this.stringify(keys ? recordOf(keys, encoded) : encoded).slice(1, -1);
     // If a short end were kept, each added member would become a block.

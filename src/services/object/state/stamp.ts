@@ -1,19 +1,10 @@
 // Each object of a state carries a mark of the encoding pass that last saw it, which reveals when it is held twice.
 // The stamp is a private field, so no other code can observe it. A WeakMap would do the same, but V8's gets very slow
 // beyond two million keys.
-//
-// However, V8 lists the properties of an object ten times as slowly once it has a private field, and the objects of a
-// block are listed after every call; see blocks.ts. So a bounded number of those have their stamps in a WeakMap instead.
 
 /** The mark of one pass over one state. */
 export interface Stamp {
   readonly owner: Stamps;
-  /** Only in the stamp of a block: how many extensible objects it has been set aside for. */
-  readonly tally?: Tally | undefined;
-}
-
-export interface Tally {
-  count: number;
 }
 
 class Existing {
@@ -23,26 +14,8 @@ class Existing {
   }
 }
 
-/** The stamps of objects that cannot be extended, and of objects in blocks. A private field takes precedence. */
+/** The stamps of objects that cannot be extended. A private field takes precedence. */
 const aside = new WeakMap<object, Stamp>();
-
-export const MAX_TALLIED = 250_000;
-
-/** The sum of the tallies whose stamps may still exist. At most that many extensible objects are in `aside`. */
-let tallied = 0;
-const collected = new FinalizationRegistry<Tally>(({ count }) => {
-  tallied -= count;
-});
-
-/** Counts one more object for a stamp. @returns false, and does nothing, if that object needs a private field. */
-function reserve(stamp: Stamp): boolean {
-  const { tally } = stamp;
-  if (tally === undefined || tallied >= MAX_TALLIED) return false;
-  if (tally.count === 0) collected.register(stamp, tally);
-  tally.count++;
-  tallied++;
-  return true;
-}
 
 class Stamped extends Existing {
   #stamp: Stamp;
@@ -64,12 +37,8 @@ class Stamped extends Existing {
       return before;
     }
     const before = aside.get(target);
-    if (!Object.isExtensible(target) || reserve(stamp)) {
-      aside.set(target, stamp);
-    } else {
-      new Stamped(target, stamp);
-      if (before !== undefined) aside.delete(target);
-    }
+    if (Object.isExtensible(target)) new Stamped(target, stamp);
+    else aside.set(target, stamp);
     return before;
   }
 }

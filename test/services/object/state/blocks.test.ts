@@ -3,7 +3,6 @@ import { below, seededRandom } from "../../../../src/base/random.ts";
 import { NO_CLASSES } from "../../../../src/encoding/values/classes.ts";
 import { Capture } from "../../../../src/services/object/state/capture.ts";
 import { LargeState } from "../../../../src/services/object/state/large-state.ts";
-import { MAX_TALLIED } from "../../../../src/services/object/state/stamp.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: the steps treat the fields in any way.
 type Any = any;
@@ -188,9 +187,9 @@ test.each([1, 2, 3, 4])("the rows equal a plain instance after random changes an
   }
 });
 
-test("members are found to be shared on both sides of the limit of stamps that are set aside", () => {
+test("members of the first and of a late block are found to be shared", () => {
   const { state, run } = stateOf(0);
-  run((self) => (self.list = listOf(MAX_TALLIED + 1_000, () => ({}))));
+  run((self) => (self.list = listOf(2_000, () => ({}))));
   run((self) => (self.other = [self.list[0], self.list.at(-100)]));
   const { list, other } = loaded(state);
   expect(other[0]).toBe(list[0]);
