@@ -5,7 +5,7 @@ import { dirname, relative, resolve } from "node:path";
 const FOR_TOOLS = [
   "actors/app/backups",
   "actors/app/supervisor",
-  "actors/supervision/replacer",
+  "actors/supervision/members/replacer",
   "cluster/backup/rebuild",
   "cluster/kv/map/key-value",
   "services/hosts/host",

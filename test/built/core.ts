@@ -13,8 +13,10 @@ const UNITS = {
   "actors/transport": `faults inbox labrpc links network wakeup wire`,
   "actors/shared": "status-table",
   "tools/testing": "verdicts scripted/simulated",
-  "actors/supervision": `backoff-warning first-election first-start leadership lifecycle-state membership
-    peer-lifecycle scrubber shortage stop-snapshot verdict`,
+  "actors/supervision/start": "first-election first-start stop-snapshot",
+  "actors/supervision/peers": "backoff-warning leadership lifecycle-state peer-lifecycle shortage",
+  "actors/supervision/members": "membership",
+  "actors/supervision/healing": "scrubber verdict",
   "cluster/client": `alarm channel leaders numbered proposer watch`,
   machine: `apply contract msgpack overlay rows sessions snapshot-content`,
   "cluster/deploy": "kind-check replay-check result-digest",

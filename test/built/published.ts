@@ -7,7 +7,7 @@ import { pathsOf } from "./test-files.ts";
 export const PUBLISHED: readonly string[] = pathsOf({
   // Kills. A file with one such case among others starts that case's program with `published` instead.
   "": "booking-deploy.slow booking-example.slow",
-  actors: "exit.slow supervision/killed-changes.slow",
+  actors: "exit.slow supervision/members/killed-changes.slow",
   "cluster/backup": "killed.slow killed-app.slow",
   "cluster/directory": "lost-directory.slow temporary-folders.slow",
   "services/object": "changed-class.slow legacy/killed-upgrade.slow purge/kills.slow",

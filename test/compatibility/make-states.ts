@@ -221,7 +221,7 @@ if (has("object/store/layouts.js")) {
   });
 }
 
-if (has("actors/supervision/replacer.js")) {
+if (has("replacer.js")) {
   const built = await load<typeof flotilla>(".");
   await make("purses", async (folder) => {
     await (await writePurses(built, join(folder, "stopped"))).stop();

@@ -10,7 +10,7 @@ import { clearTimeout, setTimeout } from "../../timers.ts";
 import { ArchiveCell } from "../shared/archive-cell.ts";
 import type { SupervisorData } from "../shared/protocol.ts";
 import type { Limits, Operation } from "./operation.ts";
-import { type LogSources, PeerLogs } from "./peer-logs.ts";
+import { type LogSources, PeerLogs } from "./peers/peer-logs.ts";
 
 // Only a cluster with the option `archive` loads this module.
 

@@ -1,6 +1,6 @@
 import { dirname, isAbsolute } from "node:path";
 import type { ConfigurationReport } from "../../actors/shared/protocol.ts";
-import { latestVoters } from "../../actors/supervision/first-start.ts";
+import { latestVoters } from "../../actors/supervision/start/first-start.ts";
 import { refusalOf } from "../../cluster/backup/rebuild.ts";
 import { MOVED_ADVICE, SILENT_ADVICE } from "../../cluster/directory/advice.ts";
 import { shellWord } from "../../cluster/directory/etcd-directory.ts";

@@ -1,7 +1,7 @@
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { findDamage } from "../../../src/actors/supervision/find-damage.ts";
+import { findDamage } from "../../../src/actors/supervision/healing/find-damage.ts";
 import { allUp, PATIENT, Recorder, startCluster } from "../../actors/fixtures/cluster.ts";
 import { emptyDirectories, put } from "../../actors/fixtures/directories.ts";
 

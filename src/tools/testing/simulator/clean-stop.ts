@@ -1,7 +1,7 @@
 import { statusReport } from "../../../actors/peer/status-report.ts";
 import { createStatusTable, StatusTable } from "../../../actors/shared/status-table.ts";
-import { type StoppingCluster, stopCluster } from "../../../actors/supervision/deploy-sequence.ts";
 import { Operation, stallMsOf } from "../../../actors/supervision/operation.ts";
+import { type StoppingCluster, stopCluster } from "../../../actors/supervision/start/deploy-sequence.ts";
 import { firstRoster } from "../../../actors/transport/roster.ts";
 import { RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { findPeer } from "../../../cluster/client/client.ts";

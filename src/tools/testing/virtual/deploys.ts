@@ -1,8 +1,8 @@
-import { SNAPSHOTTING, type SnapshottedCluster } from "../../../actors/supervision/cluster-snapshot.ts";
-import { type StoppingCluster, startCluster, stopCluster } from "../../../actors/supervision/deploy-sequence.ts";
-import { FirstStart } from "../../../actors/supervision/first-start.ts";
-import type { Leadership } from "../../../actors/supervision/leadership.ts";
 import type { Operation } from "../../../actors/supervision/operation.ts";
+import type { Leadership } from "../../../actors/supervision/peers/leadership.ts";
+import { SNAPSHOTTING, type SnapshottedCluster } from "../../../actors/supervision/start/cluster-snapshot.ts";
+import { type StoppingCluster, startCluster, stopCluster } from "../../../actors/supervision/start/deploy-sequence.ts";
+import { FirstStart } from "../../../actors/supervision/start/first-start.ts";
 import { RaftError, type Warn } from "../../../base/errors/errors.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";

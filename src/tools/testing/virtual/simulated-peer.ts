@@ -11,7 +11,7 @@ import {
   transition,
   type WantedState,
   wantedAfter,
-} from "../../../actors/supervision/lifecycle-state.ts";
+} from "../../../actors/supervision/peers/lifecycle-state.ts";
 import type { Network } from "../../../actors/transport/network.ts";
 import { errorData, errorTagOf, fromErrorData } from "../../../base/errors/error-data.ts";
 import { RaftError } from "../../../base/errors/errors.ts";

@@ -6,15 +6,15 @@ import type { PeerAction, PeerBackend } from "../../../actors/app/peer-handle.ts
 import { statusReport } from "../../../actors/peer/status-report.ts";
 import { diskInForce } from "../../../actors/shared/disk-faults.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "../../../actors/shared/status-table.ts";
+import { Operation, OperationQueue, stallMsOf } from "../../../actors/supervision/operation.ts";
+import { Leadership, transferringTo } from "../../../actors/supervision/peers/leadership.ts";
+import { changeReach, WAKING_EVENTS } from "../../../actors/supervision/peers/peer-events.ts";
+import { PeerStops } from "../../../actors/supervision/peers/peer-stops.ts";
 import {
   SNAPSHOTTING,
   type SnapshottedCluster,
   snapshotCluster,
-} from "../../../actors/supervision/cluster-snapshot.ts";
-import { Leadership, transferringTo } from "../../../actors/supervision/leadership.ts";
-import { Operation, OperationQueue, stallMsOf } from "../../../actors/supervision/operation.ts";
-import { changeReach, WAKING_EVENTS } from "../../../actors/supervision/peer-events.ts";
-import { PeerStops } from "../../../actors/supervision/peer-stops.ts";
+} from "../../../actors/supervision/start/cluster-snapshot.ts";
 import { ClientNetwork } from "../../../actors/transport/client-network.ts";
 import type { FaultCall } from "../../../actors/transport/faults.ts";
 import { FaultTable } from "../../../actors/transport/faults.ts";

@@ -1,0 +1,44 @@
+import { expect, test, vi } from "vitest";
+import type { AdminRequest } from "../../../../src/actors/shared/protocol.ts";
+import { Membership, type MembershipOptions } from "../../../../src/actors/supervision/members/membership.ts";
+
+test("a replacement that is aborted while the old peer's removal commits keeps the successor", async () => {
+  const abort = new AbortController();
+  const asked: AdminRequest[] = [];
+  const retired: string[] = [];
+  const administer = async (request: AdminRequest) => {
+    asked.push(request);
+    if (request.type === "add") membership.onCommitted({ voters: ["a", "b", "c"], learners: ["d"] });
+    else if (request.type === "remove") abort.abort();
+    else if (abort.signal.aborted) membership.onCommitted({ voters: ["a", "b"], learners: ["d"], removed: ["c"] });
+    return undefined;
+  };
+  const peer = { administer, start: async () => {}, isStarting: false };
+  const peers = new Map(["a", "b", "c"].map((id) => [id, peer]));
+  const status = (id: string) => ({
+    state: id === "c" ? "given-up" : "up",
+    role: id === "a" ? "leader" : "follower",
+    currentTerm: 1,
+  });
+  const membership = new Membership({
+    peers,
+    statusTable: { status },
+    settings: { heartbeatMs: 1, electionMs: [10, 20] },
+    initial: ["a", "b", "c"],
+    retired: [],
+    successions: [],
+    record: async () => {},
+    progressOf: () => 0,
+    onConfiguration() {},
+    emit() {},
+    create: async (id: string) => void peers.set(id, peer),
+    retire: async (id: string) => void retired.push(id),
+  } as unknown as MembershipOptions);
+  membership.onStarted();
+  await expect(membership.replace("c", { id: "d" }, { signal: abort.signal })).rejects.toMatchObject({
+    code: "ERR_ABORTED",
+  });
+  await vi.waitFor(() => expect(retired).toContain("c"), 60_000);
+  await membership.stop();
+  expect([asked.filter(({ type }) => type === "remove"), retired]).toEqual([[{ type: "remove", peer: "c" }], ["c"]]);
+});
