@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { runCommand } from "../../src/cli/bench-command.ts";
+import { runCommand } from "../../src/cli/bench/command-line.ts";
 import { type BenchContext, type BenchDefinition, defineBench } from "../../src/tools/bench/harness/bench.ts";
 import { ratio } from "../../src/tools/bench/harness/figures.ts";
 import { type Options, option, TIMES } from "../../src/tools/bench/harness/options.ts";

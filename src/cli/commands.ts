@@ -24,12 +24,12 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   objects: {
     use: "app",
     summary: "shows the objects and timers of a cluster, a backup or an archive; exports and imports them",
-    run: async (args) => (await import("./objects.ts")).objects(args),
+    run: async (args) => (await import("./objects/command.ts")).objects(args),
   },
   inspect: {
     use: "app",
     summary: "shows what is in the stores of a cluster, in a backup or in an archive, and whether it is sound",
-    run: async (args) => (await import("./inspect.ts")).inspect(args),
+    run: async (args) => (await import("./inspect/command.ts")).inspect(args),
   },
   backup: {
     use: "app",
@@ -49,12 +49,12 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   demo: {
     use: "test",
     summary: "runs five durable peers under load and faults, and checks all guarantees",
-    run: async (args) => (await import("./demo.ts")).demo(args),
+    run: async (args) => (await import("./demo/command.ts")).demo(args),
   },
   simulate: {
     use: "test",
     summary: "simulates clusters with faults in virtual time, and checks every property of Raft",
-    run: async (args) => (await import("./simulate.ts")).simulateSeeds(args),
+    run: async (args) => (await import("./simulate/command.ts")).simulateSeeds(args),
   },
   check: {
     use: "test",
@@ -64,12 +64,12 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   bench: {
     use: "bench",
     summary: "measures flotilla on this machine, and compares it with the machine's limits and other programs",
-    run: async (args) => (await import("./bench.ts")).bench(args),
+    run: async (args) => (await import("./bench/command.ts")).bench(args),
   },
   lab: {
     use: "lab",
     summary: "runs the tests of MIT's 6.5840 Raft lab, and prints their figures beside MIT's",
-    run: async (args) => (await import("./lab.ts")).lab(args),
+    run: async (args) => (await import("./lab/command.ts")).lab(args),
   },
   etcd: {
     use: "etcd",

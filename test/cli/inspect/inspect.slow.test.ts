@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
-import { inspect } from "../../../src/cli/inspect.ts";
+import { inspect } from "../../../src/cli/inspect/command.ts";
 import { peerOf } from "../../../src/cluster/directory/identity.ts";
 import { readIdentity, SPARE_FILE, writeIdentity } from "../../../src/cluster/directory/identity-file.ts";
 import { UsageError } from "../../../src/tools/text/usage-error.ts";

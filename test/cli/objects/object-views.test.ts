@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
+import { objects } from "../../../src/cli/objects/command.ts";
 import { valueCell } from "../../../src/cli/objects/csv-cells.ts";
 import { showQuery } from "../../../src/cli/objects/query.ts";
 import { showObject, showOverview } from "../../../src/cli/objects/show.ts";
-import { objects } from "../../../src/cli/objects.ts";
 import { NO_CLASSES } from "../../../src/encoding/values/classes.ts";
 import { serialize } from "../../../src/encoding/values/copy.ts";
 import { enqueue, PermanentError, schedule } from "../../../src/index.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, it, vi } from "vitest";
 import type { Peer } from "../../../../src/actors/app/peer-handle.ts";
 import type { Supervisor } from "../../../../src/actors/app/supervisor.ts";
-import { inspect } from "../../../../src/cli/inspect.ts";
+import { inspect } from "../../../../src/cli/inspect/command.ts";
 import { durableKeyValueMap } from "../../../../src/cluster/kv/map/durable-key-value.ts";
 import type { ScrubReport } from "../../../../src/cluster/monitoring/scrub-report.ts";
 import { ownModule } from "../../../../src/home.ts";

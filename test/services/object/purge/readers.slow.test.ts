@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterEach, expect, test, vi } from "vitest";
 import { RaftError } from "../../../../src/base/errors/errors.ts";
-import { inspect } from "../../../../src/cli/inspect.ts";
+import { inspect } from "../../../../src/cli/inspect/command.ts";
 import { MAX_ATTEMPTS } from "../../../../src/cluster/backup/cluster-stores.ts";
 import { backup, open, restore, type Supervisor } from "../../../../src/index.ts";
 import { readObjects } from "../../../../src/services/object/data/stored-objects.ts";

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { simulateSeeds } from "../../../../src/cli/simulate.ts";
+import { simulateSeeds } from "../../../../src/cli/simulate/command.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 import { reportOf } from "../fixtures/report-of.ts";
 import { ledger, moduleOf, wallet } from "./fixtures/releases.ts";

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { expect, it, vi } from "vitest";
-import { simulateSeeds } from "../../../../src/cli/simulate.ts";
+import { simulateSeeds } from "../../../../src/cli/simulate/command.ts";
 import { durableKeyValueMap } from "../../../../src/cluster/kv/map/durable-key-value.ts";
 import type { Variant } from "../catalogue/machines.ts";
 import { reportOf } from "../fixtures/report-of.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
-import { simulateSeeds } from "../../../../src/cli/simulate.ts";
+import { simulateSeeds } from "../../../../src/cli/simulate/command.ts";
 import { drawFailure, type SimulateOptions, simulate } from "../../../../src/tools/testing/index.ts";
 import { drawSteps, soloRunsOf } from "../../../../src/tools/testing/simulator/solo/steps.ts";
 import { reportOf } from "../fixtures/report-of.ts";

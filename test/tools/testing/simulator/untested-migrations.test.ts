@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { simulateSeeds } from "../../../../src/cli/simulate.ts";
+import { simulateSeeds } from "../../../../src/cli/simulate/command.ts";
 import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 
 const SHORT = { seeds: [1, 2], forMs: 200, threads: 0 } as const;

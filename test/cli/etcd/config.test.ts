@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { parseFlags } from "../../src/cli/etcd/flags.ts";
-import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { parseFlags } from "../../../src/cli/etcd/flags.ts";
+import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
 
 function parseWith(content: string | Buffer, args: string[] = [], environment = {}) {
   const file = join(temporaryFolder(), "etcd.yml");

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { failureLogger, untilNoneIsLeft } from "../../src/cli/etcd/failures.ts";
-import { startEtcd } from "../../src/services/etcd/index.ts";
+import { failureLogger, untilNoneIsLeft } from "../../../src/cli/etcd/failures.ts";
+import { startEtcd } from "../../../src/services/etcd/index.ts";
 
 test("each member that fails is reported, and the wait ends with the last", async () => {
   const stderr = vi.spyOn(process.stderr, "write").mockReturnValue(true);

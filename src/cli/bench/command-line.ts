@@ -1,15 +1,15 @@
 // The command line of benchmarks, for `flotilla bench` and for the scripts in `bench`.
 import { type Command, Option } from "commander";
-import type { Bench } from "../tools/bench/harness/bench.ts";
-import { warningsOf } from "../tools/bench/harness/busy.ts";
-import { type BenchPlan, runBenches, warningLines } from "../tools/bench/harness/run.ts";
-import { prepareFile, prepareReport, writeDocument, writeReport } from "../tools/bench/report/files.ts";
-import { readDocument } from "../tools/bench/report/read-document.ts";
-import { UsageError } from "../tools/text/usage-error.ts";
-import { declareCommand, runDeclared } from "./declaration.ts";
-import { listenForInterrupt } from "./interrupt.ts";
-import { outputWidth, stderr, stdout } from "./output.ts";
-import { asPath } from "./values.ts";
+import type { Bench } from "../../tools/bench/harness/bench.ts";
+import { warningsOf } from "../../tools/bench/harness/busy.ts";
+import { type BenchPlan, runBenches, warningLines } from "../../tools/bench/harness/run.ts";
+import { prepareFile, prepareReport, writeDocument, writeReport } from "../../tools/bench/report/files.ts";
+import { readDocument } from "../../tools/bench/report/read-document.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
+import { declareCommand, runDeclared } from "../declaration.ts";
+import { listenForInterrupt } from "../interrupt.ts";
+import { outputWidth, stderr, stdout } from "../output.ts";
+import { asPath } from "../values.ts";
 
 const DETAILS = `Lists are comma-separated: --outstanding 1,64.
 When interrupted, it still writes and draws the results so far.

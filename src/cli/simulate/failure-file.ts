@@ -1,8 +1,8 @@
 // The file of `simulate --page`.
 import { access, constants, readFile, rm, stat, writeFile } from "node:fs/promises";
-import { messageOf } from "../base/errors/thrown.ts";
-import { isRecordingHtml } from "../tools/page/recording.ts";
-import { UsageError } from "../tools/text/usage-error.ts";
+import { messageOf } from "../../base/errors/thrown.ts";
+import { isRecordingHtml } from "../../tools/page/recording.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
 
 /** Checks that the page can be written, and changes nothing. @throws UsageError */
 export async function checkPagePath(path: string): Promise<void> {

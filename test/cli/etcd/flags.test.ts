@@ -3,11 +3,11 @@ import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { FLAGS, HONOURED } from "../../src/cli/etcd/flag-table.ts";
-import { parseFlags } from "../../src/cli/etcd/flags.ts";
-import { etcdHelp } from "../../src/cli/etcd/help.ts";
-import { settingsOf } from "../../src/cli/etcd/settings.ts";
-import { temporaryFolder } from "../actors/fixtures/cluster.ts";
+import { FLAGS, HONOURED } from "../../../src/cli/etcd/flag-table.ts";
+import { parseFlags } from "../../../src/cli/etcd/flags.ts";
+import { etcdHelp } from "../../../src/cli/etcd/help.ts";
+import { settingsOf } from "../../../src/cli/etcd/settings.ts";
+import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
 
 function read(args: string[], environment = {}) {
   const warnings: string[] = [];

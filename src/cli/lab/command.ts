@@ -1,22 +1,22 @@
 import { randomInt } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { Option } from "commander";
-import type { Supervisor } from "../actors/app/supervisor.ts";
-import { runScenario, type Scenario, scenarios } from "../tools/lab/scenarios/index.ts";
-import type { Moment } from "../tools/page/frame.ts";
-import { recordMoments } from "../tools/page/record-moments.ts";
-import { recordingHtml } from "../tools/page/recording.ts";
-import { timeline } from "../tools/testing/timeline.ts";
-import { integer } from "../tools/text/parsers.ts";
-import { alignRows } from "../tools/text/table.ts";
-import { UsageError } from "../tools/text/usage-error.ts";
-import { declareCommand, runDeclared } from "./declaration.ts";
-import { interruptible } from "./interrupt.ts";
-import { prepareJsonFile, writeJson } from "./lab/json-file.ts";
-import { select } from "./lab/select.ts";
-import { type LabRun, tableOf } from "./lab/table.ts";
-import { stderr, stdout } from "./output.ts";
-import { asPath, repeated } from "./values.ts";
+import type { Supervisor } from "../../actors/app/supervisor.ts";
+import { runScenario, type Scenario, scenarios } from "../../tools/lab/scenarios/index.ts";
+import type { Moment } from "../../tools/page/frame.ts";
+import { recordMoments } from "../../tools/page/record-moments.ts";
+import { recordingHtml } from "../../tools/page/recording.ts";
+import { timeline } from "../../tools/testing/timeline.ts";
+import { integer } from "../../tools/text/parsers.ts";
+import { alignRows } from "../../tools/text/table.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
+import { declareCommand, runDeclared } from "../declaration.ts";
+import { interruptible } from "../interrupt.ts";
+import { stderr, stdout } from "../output.ts";
+import { asPath, repeated } from "../values.ts";
+import { prepareJsonFile, writeJson } from "./json-file.ts";
+import { select } from "./select.ts";
+import { type LabRun, tableOf } from "./table.ts";
 
 const SUMMARY = "Runs the tests of MIT's 6.5840 labs 3 and 4, and prints their figures beside MIT's.";
 const TESTS = alignRows(
@@ -97,11 +97,11 @@ async function runLab(values: Values, positionals: string[]): Promise<number> {
   const [kv, secondKv] = values.kv ?? [];
   if (secondKv !== undefined)
     throw new UsageError(`--kv takes one file, but got "${kv}" and "${secondKv}": test one at a time`);
-  if (values.init !== undefined) return (await import("./lab/init.ts")).init("init", values.init);
-  if (values.initKv !== undefined) return (await import("./lab/init.ts")).init("init-kv", values.initKv);
+  if (values.init !== undefined) return (await import("./init.ts")).init("init", values.init);
+  if (values.initKv !== undefined) return (await import("./init.ts")).init("init-kv", values.initKv);
   if (jsonFile !== undefined) await prepareJsonFile(jsonFile, [values.raft, kv]);
   if (values.raft !== undefined || kv !== undefined) {
-    const { grade } = await import("./lab/grade.ts");
+    const { grade } = await import("./grade.ts");
     const options = { times, seed: seed ?? randomInt(2 ** 31), json, jsonFile, failFast, trace: !!values.trace, page };
     return grade({ raft: values.raft, kv }, positionals, options);
   }

@@ -1,10 +1,10 @@
-import { BENCHES } from "../tools/bench/benches.ts";
-import type { Bench } from "../tools/bench/harness/bench.ts";
-import { withRouting } from "../tools/bench/harness/routing.ts";
-import { namesMaps } from "../tools/bench/own-machine/modules.ts";
-import { ownMachine } from "../tools/bench/own-machine.ts";
-import { UsageError } from "../tools/text/usage-error.ts";
-import { runCommand } from "./bench-command.ts";
+import { BENCHES } from "../../tools/bench/benches.ts";
+import type { Bench } from "../../tools/bench/harness/bench.ts";
+import { withRouting } from "../../tools/bench/harness/routing.ts";
+import { namesMaps } from "../../tools/bench/own-machine/modules.ts";
+import { ownMachine } from "../../tools/bench/own-machine.ts";
+import { UsageError } from "../../tools/text/usage-error.ts";
+import { runCommand } from "./command-line.ts";
 
 const DESCRIPTION = `Measures flotilla and the limits of this machine.
 

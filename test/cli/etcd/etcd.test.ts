@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readIdentity } from "../../src/cluster/directory/identity-file.ts";
-import { temporaryFolder } from "../actors/fixtures/cluster.ts";
-import { emptyDirectories, unmount } from "../actors/fixtures/directories.ts";
-import { command } from "../built/command.ts";
-import { EtcdClient } from "../services/etcd/client.ts";
+import { readIdentity } from "../../../src/cluster/directory/identity-file.ts";
+import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
+import { emptyDirectories, unmount } from "../../actors/fixtures/directories.ts";
+import { command } from "../../built/command.ts";
+import { EtcdClient } from "../../services/etcd/client.ts";
 
 /** Starts `flotilla etcd`. */
 function start(args: readonly string[], environment: NodeJS.ProcessEnv = {}): ChildProcess {

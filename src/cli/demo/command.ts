@@ -2,17 +2,17 @@ import { once } from "node:events";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeTree } from "../base/system/busy-files.ts";
-import { integer, number } from "../tools/text/parsers.ts";
-import { declareCommand, runDeclared } from "./declaration.ts";
-import { withLogs } from "./demo/logs.ts";
-import { report } from "./demo/report.ts";
-import { type DemoResult, run } from "./demo/run.ts";
-import { judge } from "./demo/verdict.ts";
-import { lineView, liveView } from "./demo/view.ts";
-import { listenForInterrupt } from "./interrupt.ts";
-import { stderr, stdout } from "./output.ts";
-import { asPath } from "./values.ts";
+import { removeTree } from "../../base/system/busy-files.ts";
+import { integer, number } from "../../tools/text/parsers.ts";
+import { declareCommand, runDeclared } from "../declaration.ts";
+import { listenForInterrupt } from "../interrupt.ts";
+import { stderr, stdout } from "../output.ts";
+import { asPath } from "../values.ts";
+import { withLogs } from "./logs.ts";
+import { report } from "./report.ts";
+import { type DemoResult, run } from "./run.ts";
+import { judge } from "./verdict.ts";
+import { lineView, liveView } from "./view.ts";
 
 /** npm forwards a signal that its child has also received from the terminal. Within this time, the two count as one. */
 const DUPLICATE_MS = process.env["npm_command"] === undefined ? 0 : 500;

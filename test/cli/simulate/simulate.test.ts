@@ -2,8 +2,8 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
-import { simulateSeeds } from "../../src/cli/simulate.ts";
-import { UsageError } from "../../src/tools/text/usage-error.ts";
+import { simulateSeeds } from "../../../src/cli/simulate/command.ts";
+import { UsageError } from "../../../src/tools/text/usage-error.ts";
 
 it.each([
   ["--seeds 5..4", '--seeds: expected a range such as 1..100, got "5..4"'],
