@@ -11,6 +11,7 @@ import { codeOf } from "../../../storage/files/system-calls.ts";
 import { dataFile } from "../../../storage/lmdb/lmdb-file.ts";
 import { clearInterval, performance, setInterval } from "../../../timers.ts";
 import type { Membership } from "../members/membership.ts";
+import type { Leadership } from "../peers/leadership.ts";
 import type { PeerLifecycle } from "../peers/peer-lifecycle.ts";
 import { RepairRoom } from "./repair-room.ts";
 
@@ -32,6 +33,7 @@ const QUIET_MS = 5_000;
 export interface RepairerOptions {
   readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
   readonly membership: Membership;
+  readonly leadership: Leadership;
   /** See `ClusterDirectories.space`. */
   readonly space: (id: PeerId) => Promise<Space>;
   readonly emit: (event: EventData) => void;
@@ -82,7 +84,7 @@ export class Repairer {
     this.#repair();
   }
 
-  /** A repair in progress ends with `Membership.stop`. */
+  /** A repair in progress ends with `RunningOperations.stop`. */
   stop(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
@@ -107,7 +109,7 @@ export class Repairer {
       () => false,
       (error: unknown) => codeOf(error) === "ENOENT",
     );
-    const { leadership } = this.#options.membership;
+    const { leadership } = this.#options;
     const isDue = () => isGone && peer.isUp && this.#timer !== undefined && leadership.hasMajorityWithout(id);
     const restart = async () => {
       if (isDue()) await Promise.all([peer.crash(), peer.start()]);
@@ -137,11 +139,11 @@ export class Repairer {
   }
 
   #newJob(peer: PeerId): Job {
-    const { peers, membership, space } = this.#options;
+    const { peers, membership, leadership, space } = this.#options;
     const room = new RepairRoom(peer, {
       space,
       running: () => membersOf(membership.configuration).filter((id) => peers.get(id)?.isUp),
-      leader: () => membership.leadership.leader,
+      leader: () => leadership.leader,
       pathOf: (id) => peers.get(id)?.path,
     });
     return {
@@ -178,10 +180,10 @@ export class Repairer {
 
   /** Nothing is done without a healthy majority: the damaged stores may then hold the only copy of a committed entry. */
   async #canBegin(job: Job): Promise<boolean> {
-    const { membership } = this.#options;
+    const { membership, leadership } = this.#options;
     const { peer, room } = job;
     try {
-      if (!membership.leadership.hasMajorityWithout(undefined)) {
+      if (!leadership.hasMajorityWithout(undefined)) {
         if (performance.now() < job.majorityAt + QUIET_MS) return false;
         throw noMajority(membership.configuration.voters);
       }
@@ -189,7 +191,7 @@ export class Repairer {
       if (membership.configuration.removed.includes(peer)) return true;
       // A replacement that has failed before a crash may hold the space that the next one needs.
       for (const id of this.#replacementsOf(peer)) {
-        if (!membership.leadership.isAvailable(id)) await membership.remove(id);
+        if (!leadership.isAvailable(id)) await membership.remove(id);
       }
       // A successor that is already catching up skips the space check: it is either finished or deleted.
       if (this.#successorOf(peer) === undefined) await room.check();
@@ -226,10 +228,8 @@ export class Repairer {
   }
 
   #successorOf(peer: PeerId): PeerId | undefined {
-    const { membership } = this.#options;
-    return (
-      this.#replacementsOf(peer).find((id) => membership.leadership.isAvailable(id)) ?? membership.successorOf(peer)
-    );
+    const { membership, leadership } = this.#options;
+    return this.#replacementsOf(peer).find((id) => leadership.isAvailable(id)) ?? membership.successorOf(peer);
   }
 
   /** The learners that repairs have added in place of a peer. */
@@ -240,7 +240,8 @@ export class Repairer {
 
   /** The peers to replace, by the roots of their names. */
   #duePeers(): Map<string, PeerId> {
-    const { configuration, leadership } = this.#options.membership;
+    const { membership, leadership } = this.#options;
+    const { configuration } = membership;
     const { voters, learners, removed } = configuration;
     const members = membersOf(configuration);
     for (const id of this.#damaged) if (!members.includes(id) && !this.#options.peers.has(id)) this.#damaged.delete(id);

@@ -2,6 +2,7 @@ import type { PeerId } from "../../../raft/message.ts";
 import { isQuorum } from "../../../raft/quorum.ts";
 import { performance } from "../../../timers.ts";
 import type { Membership } from "../members/membership.ts";
+import type { Leadership } from "../peers/leadership.ts";
 
 /** A disk is slow if its fastest write takes this many milliseconds, and this many times as long as that of another. */
 const SLOW_MS = 10;
@@ -18,21 +19,23 @@ const FRESH_MS = 5_000;
  */
 export class SlowDisks {
   readonly #membership: Membership;
+  readonly #leadership: Leadership;
   readonly #reports = new Map<PeerId, { readonly writeMs: number; readonly at: number }>();
   /** The leader whose latest reports were slow, and how many they are. */
   #suspect = { peer: "", count: 0 };
 
-  constructor(membership: Membership) {
+  constructor(membership: Membership, leadership: Leadership) {
     this.#membership = membership;
+    this.#leadership = leadership;
   }
 
   /** Handles a peer's report; see timed-store.ts. */
   take(peer: PeerId, writeMs: number): void {
-    const { configuration, leadership } = this.#membership;
+    const { configuration } = this.#membership;
     const now = performance.now();
     this.#reports.set(peer, { writeMs, at: now });
     for (const [id, { at }] of this.#reports) if (now - at > FRESH_MS) this.#reports.delete(id);
-    if (peer !== leadership.leader) return;
+    if (peer !== this.#leadership.leader) return;
     const timeOf = (id: PeerId) => this.#reports.get(id)?.writeMs ?? Number.POSITIVE_INFINITY;
     const faster = configuration.voters.filter((id) => SLOW_FACTOR * timeOf(id) <= writeMs);
     // Unless the faster disks are a majority, commits would wait for a slow one under any leader.

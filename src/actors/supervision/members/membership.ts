@@ -1,17 +1,18 @@
-import { RaftError } from "../../../base/errors/errors.ts";
+import type { RaftError } from "../../../base/errors/errors.ts";
 import { withTimeout } from "../../../base/time/with-timeout.ts";
 import type { Intent, Predecessor, Succession } from "../../../cluster/directory/intents.ts";
 import { MAX_PEERS } from "../../../cluster/directory/peer-names.ts";
-import type { ClusterConfiguration } from "../../../cluster/monitoring/cluster-event.ts";
+import type { ClusterConfiguration, EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import type { Settings } from "../../../cluster/options/settings.ts";
 import { membersOf } from "../../../raft/configurations.ts";
 import type { Configuration } from "../../../raft/entry.ts";
 import type { MembershipChange } from "../../../raft/membership.ts";
 import type { PeerId } from "../../../raft/message.ts";
-import { type Limits, Operation, OperationQueue, stallMsOf } from "../operation.ts";
-import { describe, Leadership, type LeadershipOptions, transferringTo, unknownPeer } from "../peers/leadership.ts";
+import { type Limits, type Operation, OperationQueue } from "../operation.ts";
+import { describe, type Leadership, transferringTo, unknownPeer } from "../peers/leadership.ts";
 import type { PeerLifecycle } from "../peers/peer-lifecycle.ts";
 import type { PeerRoster } from "../peers/peer-roster.ts";
+import type { RunningOperations } from "../running-operations.ts";
 import { Finisher, type FinisherOptions } from "./finisher.ts";
 import { ProvisionalPeers } from "./provisional-peers.ts";
 import { type Replaced, type Replacement, Replacer } from "./replacer.ts";
@@ -28,10 +29,12 @@ const OPEN_MS = 5_000;
 type Claim = (record: Succession) => boolean;
 
 export interface MembershipOptions
-  extends Omit<LeadershipOptions & SuccessionsOptions, "configuration" | "leadership">,
+  extends Pick<SuccessionsOptions, "successions" | "directoryOf">,
     Pick<PeerRoster, "create" | "retire" | "progressOf">,
     Pick<FinisherOptions, "awaitArchive"> {
-  readonly settings: Pick<Settings, "heartbeatMs" | "electionMs" | "isReadOnly">;
+  readonly leadership: Leadership;
+  readonly operations: RunningOperations;
+  readonly settings: Pick<Settings, "isReadOnly">;
   /** The voters of the cluster's first configuration. */
   readonly initial: readonly PeerId[];
   readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
@@ -43,6 +46,7 @@ export interface MembershipOptions
   readonly deleteFolder: (id: PeerId) => Promise<void>;
   /** Called when `configuration` has changed. */
   readonly onConfiguration: () => void;
+  readonly emit: (event: EventData) => void;
 }
 
 /**
@@ -57,8 +61,9 @@ export interface MembershipOptions
  * {@link Operation}, `ClusterDirectories` and a peer's start.
  */
 export class Membership {
-  readonly leadership: Leadership;
   readonly #options: MembershipOptions;
+  readonly #leadership: Leadership;
+  readonly #operations: RunningOperations;
   #configuration: ClusterConfiguration;
   /** Whether the start is over, so that a later configuration is reported as a change. */
   #hasStarted = false;
@@ -75,24 +80,23 @@ export class Membership {
   readonly #successions: Successions;
   readonly #replacer: Replacer;
   readonly #finisher: Finisher;
-  readonly #operations = new Set<Operation>();
   readonly #queues = { changes: new OperationQueue(), transfers: new OperationQueue() };
   /** The change that may be in a log without being committed, and the name of the operation that has requested it. */
   #unsettled: { readonly name: string; readonly change: MembershipChange } | undefined;
-  #stopped: RaftError | undefined;
 
   constructor(options: MembershipOptions) {
+    const { leadership, operations } = options;
     this.#options = options;
+    this.#leadership = leadership;
+    this.#operations = operations;
     this.#configuration = { voters: options.initial, learners: [], removed: [] };
     this.#recorded = new Set(options.peers.keys());
     this.#retired = new Set(options.retired);
     const configuration = () => this.#configuration;
-    this.leadership = new Leadership({ ...options, configuration });
-    const { leadership } = this;
-    this.#successions = new Successions({ ...options, configuration, leadership });
+    this.#successions = new Successions({ ...options, configuration });
     this.#replacer = new Replacer(this.#successions, this.#provisional, {
       configuration,
-      record: (intent) => (this.#stopped ? Promise.reject(this.#stopped) : options.record(intent)),
+      record: (intent) => (operations.stopped ? Promise.reject(operations.stopped) : options.record(intent)),
       newId: (...given) => this.#newId(...given),
       addLearner: (...given) => this.#addLearner(...given),
       admit: (...given) => this.#admit(...given),
@@ -111,7 +115,7 @@ export class Membership {
         this.#isClaimed(record) ||
         this.#provisional.has(record.successor) ||
         this.#provisional.borrowed.has(record.successor),
-      run: (limits, procedure) => this.runUnqueued(finishing, limits, procedure),
+      run: (limits, procedure) => operations.run(finishing, limits, procedure),
       complete: (operation, record) => this.#replacer.complete(operation, record),
       enqueue: () => this.#change(finishing, {}, async () => {}),
     });
@@ -162,14 +166,15 @@ export class Membership {
 
   /**
    * Finishes the start of a cluster whose members have changed: waits until a leader has confirmed the configuration,
-   * and retires what an interrupted change has left. Nothing but `stop` makes it fail.
+   * and retires what an interrupted change has left. Nothing but a stop makes it fail.
    */
   recover(): Promise<void> {
-    return this.#run("changes", "the start", {}, Number.POSITIVE_INFINITY, async (operation) => {
-      await operation.until(async () => describe(await this.leadership.ask({ type: "settled" }), "a voter"));
+    const recover = async (operation: Operation) => {
+      await operation.until(async () => describe(await this.#leadership.ask({ type: "settled" }), "a voter"));
       for (const id of this.#recorded) this.#leaving.add(id);
       await this.#reconcile(operation).catch(() => operation.check());
-    });
+    };
+    return this.#run("changes", "the start", {}, recover, Number.POSITIVE_INFINITY);
   }
 
   /** Call this when the cluster has started. */
@@ -183,12 +188,12 @@ export class Membership {
   reconcileLater(): void {
     if (!this.#hasStarted || this.#surplus().length + this.#leaving.size + this.#provisional.borrowed.size === 0)
       return;
-    this.#run("changes", "undoing a change", {}, this.#stallMs, (it) => this.#reconcile(it)).catch(() => {});
+    this.#run("changes", "undoing a change", {}, (it) => this.#reconcile(it)).catch(() => {});
   }
 
   /** Makes another voter the leader. It does not wait for changes of the members. @returns the new leader. */
   transfer(to: PeerId | undefined, limits: Limits = {}): Promise<PeerId> {
-    return this.#run("transfers", transferringTo(to), limits, this.#stallMs, (it) => this.leadership.transfer(it, to));
+    return this.#run("transfers", transferringTo(to), limits, (it) => this.#leadership.transfer(it, to));
   }
 
   /** Adds a learner and, unless `learner`, promotes it. @returns its id. */
@@ -257,14 +262,14 @@ export class Membership {
   successorOf(id: PeerId): PeerId | undefined {
     const successor = this.#successions.repeatedBy(id, {})?.successor;
     const isLeft = successor !== undefined && !this.#provisional.has(successor);
-    return isLeft && this.leadership.isAvailable(successor) ? successor : undefined;
+    return isLeft && this.#leadership.isAvailable(successor) ? successor : undefined;
   }
 
   /** Adds or removes voters until there are `count`. Running learners are promoted before new peers are added. */
   resize(count: number, limits: Limits = {}): Promise<void> {
     return this.#change(`resizing to ${count} voters`, limits, async (operation) => {
       const { voters, learners } = this.#configuration;
-      const idle = learners.filter((id) => !this.leadership.isAvailable(id));
+      const idle = learners.filter((id) => !this.#leadership.isAvailable(id));
       if (count > voters.length && count + idle.length > MAX_PEERS) {
         throw operation.refusal(`a cluster has at most ${MAX_PEERS} peers. Start or remove ${idle.join(", ")}`);
       }
@@ -279,28 +284,10 @@ export class Membership {
     });
   }
 
-  /** Runs a procedure that changes no member, and so waits for no other. */
-  runUnqueued<Result>(
-    name: string,
-    limits: Limits,
-    procedure: (operation: Operation) => Promise<Result>,
-    stallMs = this.#stallMs,
-  ): Promise<Result> {
-    const operation = this.#begin(name, limits, stallMs);
-    return procedure(operation).finally(() => this.#finish(operation));
-  }
-
-  /** Ends all procedures, and refuses further ones. Resolves when none of them is still running. */
+  /** Call this once the operations have been stopped. Resolves when no change is still running. */
   async stop(): Promise<void> {
-    const message = "the supervisor was stopped";
-    this.#stopped ??= new RaftError("ERR_STOPPED", message, { outcome: "unknown" });
     this.#finisher.stop();
-    for (const operation of this.#operations) operation.end(this.#stopped);
     await withTimeout(this.#queues.changes.idle, UNDO_MS);
-  }
-
-  get #stallMs(): number {
-    return stallMsOf(this.#options.settings.electionMs);
   }
 
   /** Runs a procedure when the earlier ones of its queue are over. */
@@ -308,11 +295,11 @@ export class Membership {
     queue: "changes" | "transfers",
     name: string,
     limits: Limits,
-    stallMs: number,
     procedure: (operation: Operation) => Promise<Result>,
+    stallMs?: number,
   ): Promise<Result> {
-    const operation = this.#begin(name, limits, stallMs);
-    return this.#queues[queue].run(operation, () => procedure(operation)).finally(() => this.#finish(operation));
+    const enqueue = (operation: Operation) => this.#queues[queue].run(operation, () => procedure(operation));
+    return this.#operations.run(name, limits, enqueue, stallMs);
   }
 
   /**
@@ -326,7 +313,7 @@ export class Membership {
     claim: Claim = () => false,
   ): Promise<Result> {
     this.#claims.add(claim);
-    return this.#run("changes", name, limits, this.#stallMs, async (operation) => {
+    return this.#run("changes", name, limits, async (operation) => {
       await this.#settle(operation);
       // What is left over from another change must not fail this one.
       await this.#reconcile(operation).catch(() => operation.check());
@@ -337,9 +324,8 @@ export class Membership {
         operation.check();
         return await procedure(operation);
       } catch (error) {
-        const undoing = this.#begin(`undoing ${name}`, { timeoutMs: UNDO_MS }, UNDO_MS);
-        await this.#reconcile(undoing).catch(() => this.reconcileLater());
-        this.#finish(undoing);
+        const undo = (undoing: Operation) => this.#reconcile(undoing).catch(() => this.reconcileLater());
+        await this.#operations.run(`undoing ${name}`, { timeoutMs: UNDO_MS }, undo, UNDO_MS);
         throw error;
       }
     }).finally(() => {
@@ -352,23 +338,11 @@ export class Membership {
     return [...this.#claims].some((claims) => claims(record));
   }
 
-  #begin(name: string, limits: Limits, stallMs: number): Operation {
-    const operation = new Operation(name, limits, stallMs);
-    if (this.#stopped !== undefined) operation.end(this.#stopped);
-    this.#operations.add(operation);
-    return operation;
-  }
-
-  #finish(operation: Operation): void {
-    operation.close();
-    this.#operations.delete(operation);
-  }
-
   /** Waits until a leader confirms that `#configuration` is its latest, and that no other can still be committed. */
   async #settle(operation: Operation): Promise<void> {
     await operation.until(async () => {
       this.#checkQuorum(operation);
-      return describe(await this.leadership.ask({ type: "settled" }), "a voter");
+      return describe(await this.#leadership.ask({ type: "settled" }), "a voter");
     });
     this.#unsettled = undefined;
   }
@@ -378,9 +352,9 @@ export class Membership {
     if (this.#unsettled?.name === operation.name) {
       operation.mayTakeEffect = true;
       // A configuration counts from when it is appended (dissertation 4.1), so the error must name its voters.
-      this.leadership.checkQuorum(operation, votersAfter(this.#configuration, this.#unsettled.change));
+      this.#leadership.checkQuorum(operation, votersAfter(this.#configuration, this.#unsettled.change));
     }
-    this.leadership.checkQuorum(operation);
+    this.#leadership.checkQuorum(operation);
   }
 
   /** The recorded peers that are not members, or should not be. */
@@ -418,7 +392,7 @@ export class Membership {
     if (this.#successions.wasRepaired(id)) return true;
     const started = this.#options.peers.get(id)?.start() ?? Promise.resolve();
     await operation.wait(withTimeout(started, OPEN_MS).catch(() => {}));
-    return !this.leadership.isUp(id);
+    return !this.#leadership.isUp(id);
   }
 
   /** Creates a provisional peer, and makes it a voter. */
@@ -437,16 +411,16 @@ export class Membership {
     const attempt = async () => {
       await watch?.(id);
       this.#checkRunning(operation, id);
-      this.leadership.checkQuorum(operation);
-      return this.leadership.lagOf(id);
+      this.#leadership.checkQuorum(operation);
+      return this.#leadership.lagOf(id);
     };
     try {
       await add();
       await operation.until(attempt, () => this.#options.progressOf(id));
     } catch (error) {
       const isVoter = this.#configuration.voters.includes(id);
-      const isDoomed = this.#provisional.has(id) && !isVoter && this.#stopped === undefined;
-      if (isDoomed && (watch !== undefined || !this.leadership.isAvailable(id))) await this.#discard(id);
+      const isDoomed = this.#provisional.has(id) && !isVoter && this.#operations.stopped === undefined;
+      if (isDoomed && (watch !== undefined || !this.#leadership.isAvailable(id))) await this.#discard(id);
       throw error;
     }
   }
@@ -481,7 +455,7 @@ export class Membership {
     });
     await operation.until(() => {
       if (failure !== undefined) throw failure;
-      return this.leadership.isUp(id) ? undefined : `${id} to start`;
+      return this.#leadership.isUp(id) ? undefined : `${id} to start`;
     });
     await this.#admit(operation, id);
   }
@@ -500,7 +474,7 @@ export class Membership {
     const isDone = () => this.#configuration.voters.includes(id);
     return this.#commit(operation, { type: "promote", peer: id }, isDone, async () => {
       this.#checkRunning(operation, id);
-      this.leadership.checkQuorum(operation, [...this.#configuration.voters, id]);
+      this.#leadership.checkQuorum(operation, [...this.#configuration.voters, id]);
     });
   }
 
@@ -511,7 +485,7 @@ export class Membership {
 
   /** Takes a peer out of the configuration. If it is not retired next, `#reconcile` does that. */
   async #expel(operation: Operation, id: PeerId, keepFolder: boolean): Promise<void> {
-    const { leadership } = this;
+    const leadership = this.#leadership;
     const isDone = () => this.#configuration.removed.includes(id);
     const check = () => {
       const others = this.#configuration.voters.filter((voter) => voter !== id);
@@ -535,7 +509,7 @@ export class Membership {
 
   /** Requests a change until it is committed. @param prepare runs before each request, and may refuse it. */
   async #commit(operation: Operation, change: MembershipChange, isDone: () => boolean, prepare = async () => {}) {
-    const { leadership } = this;
+    const leadership = this.#leadership;
     const hadEffect = operation.mayTakeEffect;
     const attempt = async () => {
       if (isDone()) return undefined;
@@ -560,7 +534,7 @@ export class Membership {
 
   /** For a peer that is retired already, this finishes what a crash has left of its folder. */
   async #retire(id: PeerId, keepFolder: boolean): Promise<string | undefined> {
-    if (this.#stopped !== undefined) throw this.#stopped;
+    if (this.#operations.stopped !== undefined) throw this.#operations.stopped;
     const isKnown = this.#recorded.has(id) || this.#retired.has(id);
     const kept = isKnown ? await this.#options.retire(id, keepFolder) : undefined;
     const isNews = !this.#retired.has(id);
@@ -586,7 +560,7 @@ export class Membership {
   }
 
   #checkRunning(operation: Operation, id: PeerId): void {
-    if (this.leadership.isAvailable(id)) return;
+    if (this.#leadership.isAvailable(id)) return;
     const advice = this.#provisional.has(id)
       ? "It is removed again. Its events say why it stopped; its disk may be too full for another store"
       : "Start it, or add another one";
@@ -606,7 +580,7 @@ export class Membership {
     const { voters } = this.#configuration;
     const pairs = this.#successions.pending.map(({ peer, successor }) => [peer, successor]);
     const candidates = pairs.find((pair) => pair.every((id) => voters.includes(id))) ?? voters;
-    const { leadership } = this;
+    const leadership = this.#leadership;
     const { leader } = leadership;
     const idle =
       candidates.findLast((id) => !leadership.isAvailable(id)) ?? candidates.findLast((id) => !leadership.isUp(id));

@@ -9,6 +9,7 @@ import { delay } from "../../../timers.ts";
 import type { StatusTable } from "../../shared/status-table.ts";
 import type { ArchiveWaits } from "../archive-waits.ts";
 import type { Limits, Operation } from "../operation.ts";
+import type { Leadership } from "../peers/leadership.ts";
 import type { PeerLifecycle } from "../peers/peer-lifecycle.ts";
 import type { Membership } from "./membership.ts";
 
@@ -28,6 +29,7 @@ export interface PurgerOptions {
   readonly peers: ReadonlyMap<PeerId, PeerLifecycle>;
   readonly statusTable: StatusTable;
   readonly membership: Membership;
+  readonly leadership: Leadership;
   readonly directories: Pick<ClusterDirectories, "space" | "deleteLeftovers">;
   readonly archiving: ArchiveWaits | undefined;
   /** The URL of the archive to which the directory has last written, in this run or an earlier one. */
@@ -70,7 +72,7 @@ export class Purger {
   }
 
   async #take(state: PurgeState, limits: Limits): Promise<PurgeState> {
-    const { directories, archiving, membership } = this.#options;
+    const { directories, archiving, leadership } = this.#options;
     switch (state.step) {
       case "begin":
         await this.#checkPeers();
@@ -78,7 +80,7 @@ export class Purger {
         await directories.deleteLeftovers();
         await this.#checkDisks([...this.#options.peers.keys()]);
         // A leader that has committed in its term knows of all acknowledged commands (§8).
-        if ((await membership.leadership.ask({ type: "settled" })) !== undefined) throw waiting("there is no leader");
+        if ((await leadership.ask({ type: "settled" })) !== undefined) throw waiting("there is no leader");
         return { step: "snapshot", position: this.#committed };
       case "snapshot": {
         await this.#checkPeers();
@@ -144,12 +146,12 @@ export class Purger {
 
   /** Replaces one of these peers. @returns its id. */
   async #replaceOne(ids: readonly PeerId[], limits: Limits): Promise<PeerId> {
-    const { membership, archiving, directories } = this.#options;
+    const { membership, leadership, archiving, directories } = this.#options;
     await this.#checkPeers();
     archiving?.checkShipping();
     // An interrupted replacement is finished before its successor is replaced. The leader is last, so it hands over once.
     const ready = ids.filter((id) => !ids.some((other) => membership.successorOf(other) === id));
-    const id = (ready.find((one) => one !== membership.leadership.leader) ?? ready[0]) as PeerId;
+    const id = (ready.find((one) => one !== leadership.leader) ?? ready[0]) as PeerId;
     const watch = async (successor: PeerId) => checkSpace(successor, await directories.space(successor));
     const beforeRemoval = (operation: Operation) => this.awaitArchive(operation);
     await membership.renew(id, { watch, beforeRemoval }, limits).catch(async (error: RaftError) => {

@@ -88,7 +88,7 @@ test("a peer whose files are gone and whose restart hangs holds up no repair", a
   const cluster = await repairing(5);
   deleted.add("p2");
   await pass(2);
-  expect(cluster.membership.leadership.isUp("p2")).toBe(false);
+  expect(cluster.leadership.isUp("p2")).toBe(false);
   cluster.damage("p4");
   await pass(5);
   expect(cluster.repairsOf("p4")).toEqual(["started", "done"]);

@@ -1,6 +1,9 @@
 import { expect, test, vi } from "vitest";
 import type { AdminRequest } from "../../../../src/actors/shared/protocol.ts";
 import { Membership, type MembershipOptions } from "../../../../src/actors/supervision/members/membership.ts";
+import { stallMsOf } from "../../../../src/actors/supervision/operation.ts";
+import { Leadership, type LeadershipOptions } from "../../../../src/actors/supervision/peers/leadership.ts";
+import { RunningOperations } from "../../../../src/actors/supervision/running-operations.ts";
 
 test("a replacement that is aborted while the old peer's removal commits keeps the successor", async () => {
   const abort = new AbortController();
@@ -20,10 +23,20 @@ test("a replacement that is aborted while the old peer's removal commits keeps t
     role: id === "a" ? "leader" : "follower",
     currentTerm: 1,
   });
-  const membership = new Membership({
+  const settings = { heartbeatMs: 1, electionMs: [10, 20] } as const;
+  const leadership = new Leadership({
     peers,
     statusTable: { status },
-    settings: { heartbeatMs: 1, electionMs: [10, 20] },
+    settings,
+    configuration: () => membership.configuration,
+    emit() {},
+  } as unknown as LeadershipOptions);
+  const operations = new RunningOperations(stallMsOf(settings.electionMs));
+  const membership: Membership = new Membership({
+    leadership,
+    operations,
+    peers,
+    settings,
     initial: ["a", "b", "c"],
     retired: [],
     successions: [],
@@ -39,6 +52,7 @@ test("a replacement that is aborted while the old peer's removal commits keeps t
     code: "ERR_ABORTED",
   });
   await vi.waitFor(() => expect(retired).toContain("c"), 60_000);
+  operations.stop();
   await membership.stop();
   expect([asked.filter(({ type }) => type === "remove"), retired]).toEqual([[{ type: "remove", peer: "c" }], ["c"]]);
 });
