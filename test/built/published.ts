@@ -10,7 +10,7 @@ export const PUBLISHED: readonly string[] = pathsOf({
   actors: "exit.slow supervision/members/killed-changes.slow",
   "cluster/backup": "killed.slow killed-app.slow",
   "cluster/directory": "lost-directory.slow temporary-folders.slow",
-  "services/object": "changed-class.slow legacy/killed-upgrade.slow purge/kills.slow",
+  "services/object": "changed-class.slow upgrade/legacy/killed-upgrade.slow purge/kills.slow",
   operator: "operator.slow",
   soak: "kills/run-killed",
   storage: "kill.slow power-losses.slow",

@@ -1,10 +1,10 @@
 import { isFingerprint } from "../../services/object/classes/constructed-fields.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
-import { Survey } from "../../services/object/executor/survey.ts";
 import { type Expected, needsSurvey, Unmigrated } from "../../services/object/runner/unmigrated.ts";
 import type { OpenedClasses } from "../../services/object/store/opened-classes.ts";
 import type { Layout, Layouts, LayoutsText } from "../../services/object/store/protocol.ts";
-import type { Population } from "../../services/object/store/survey-protocol.ts";
+import type { Population } from "../../services/object/upgrade/store/survey-protocol.ts";
+import { Survey } from "../../services/object/upgrade/survey.ts";
 
 /**
  * Refuses a query as an app would. The command has no class, so it takes the highest stored version, and the fields with which

@@ -16,7 +16,7 @@ export function holdsObjects({ machineKinds, state }: BackupHeader): boolean {
 export async function refusingLaterFormats(backup: OpenBackup): Promise<OpenBackup> {
   if (!holdsObjects(backup.header)) return backup;
   checkHome();
-  const { href } = ownModule("services/object/format/later-format");
+  const { href } = ownModule("services/object/upgrade/later-format");
   const check: { default: (backup: OpenBackup) => OpenBackup["parts"] } = await import(/* @vite-ignore */ href);
   return {
     get header() {

@@ -12,15 +12,15 @@ import {
 } from "../../../src/index.ts";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../../src/services/hosts/index.ts";
-import { readMarker, writeMarker } from "../../../src/services/object/format/format-marker.ts";
-import { hashCode } from "../../../src/services/object/legacy/code.ts";
-import { replayMachine } from "../../../src/services/object/legacy/replay.ts";
-import { send } from "../../../src/services/object/legacy/sent.ts";
 import { STORE_FORMAT } from "../../../src/services/object/store/protocol.ts";
+import { readMarker, writeMarker } from "../../../src/services/object/upgrade/format-marker.ts";
+import { hashCode } from "../../../src/services/object/upgrade/legacy/code.ts";
+import { replayMachine } from "../../../src/services/object/upgrade/legacy/replay.ts";
+import { send } from "../../../src/services/object/upgrade/legacy/sent.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
 import { checkLedger, expectLedger, unpackAside } from "../../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../../compatibility/states.ts";
-import { expectEqualPeers } from "./legacy/equal-peers.ts";
+import { expectEqualPeers } from "./upgrade/legacy/equal-peers.ts";
 
 // Data of format 1 comes from the archives that 1e97b49 has written, or is written here by the old machine.
 

@@ -8,7 +8,6 @@ import type { Description } from "../classes/description.ts";
 import { nameOf } from "../common/object-names.ts";
 import { ask } from "../executor/store-reads.ts";
 import { callBuiltin } from "../executor/stubs.ts";
-import { Survey } from "../executor/survey.ts";
 import type { AskIndex } from "../indexes/queries.ts";
 import { valuesOf } from "../methods/query-paths.ts";
 import { behindAmong, type Unmigrated, wantedBy } from "../runner/unmigrated.ts";
@@ -16,6 +15,7 @@ import type { CatchUp } from "../serving/catch-up.ts";
 import type { Served } from "../serving/serve.ts";
 import { findIndex } from "../store/indexes/indexes.ts";
 import { type FindQuery, HEAD, type Head, type LayoutsText, type Version } from "../store/protocol.ts";
+import { Survey } from "../upgrade/survey.ts";
 
 type IndexQuery = Parameters<AskIndex>[0];
 type Limits = Pick<QueryOptions, "timeoutMs" | "signal">;

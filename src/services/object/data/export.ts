@@ -2,7 +2,6 @@ import type { Json } from "../../../encoding/values/format.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { QUEUE_MARK, queueIn, SINGLETON } from "../common/object-names.ts";
 import { identityAt } from "../events/identity.ts";
-import { FIRST_OBJECT } from "../format/data-kind.ts";
 import { type Gap, positionOf } from "../store/events/positions.ts";
 import type { HistoryStatus } from "../store/history/format.ts";
 import {
@@ -19,6 +18,7 @@ import { ERASED_EVENT, eventsAfter, HEAD, HISTORY_STATUS } from "../store/protoc
 import { rowsByObject, splitKey } from "../store/records.ts";
 import type { Handout, StoredRate } from "../store/work/rates.ts";
 import type { StoredTimer } from "../store/work/timers.ts";
+import { FIRST_OBJECT } from "./data-kind.ts";
 import { historyLines, withLatestEntries } from "./history-lines.ts";
 import {
   type CallbackLine,

@@ -6,14 +6,14 @@ import { parseOptions, type SupervisorOptions } from "../../../cluster/options/s
 import type { StateMachine } from "../../../machine/state-machine.ts";
 import { lazyImport } from "../../../storage/files/lazy-import.ts";
 import { readCatalog } from "../classes/catalog.ts";
-import type { Upgrade } from "../format/upgrade-options.ts";
 import { type Code, loadClasses } from "../runner/load-classes.ts";
 import { withObjectStore } from "../store/engine-options.ts";
+import { startSpread, startUpgraded } from "../upgrade/start-cluster.ts";
+import type { Upgrade } from "../upgrade/upgrade-options.ts";
 import { Forwarder } from "./forwarder.ts";
 import { joinGroup, type Started } from "./hot-reload.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, serve } from "./serve.ts";
-import { startSpread, startUpgraded } from "./start-cluster.ts";
 
 /** The default of `logCacheBytes`. An executor has one commit in flight, so followers lag by little. */
 const LOG_CACHE_BYTES = 4 << 20;

@@ -1,10 +1,10 @@
 import { lazyImport } from "../../../storage/files/lazy-import.ts";
 import type { Host } from "../../hosts/host.ts";
 import { type HostOptions, parseHostOptions } from "../../hosts/options.ts";
-import { needsUpgrade, startStoreHost } from "../format/start-host.ts";
-import type { Upgrade } from "../format/upgrade-options.ts";
 import { type Code, loadClasses } from "../runner/load-classes.ts";
 import { withObjectStore } from "../store/engine-options.ts";
+import { needsUpgrade, startStoreHost } from "../upgrade/start-host.ts";
+import type { Upgrade } from "../upgrade/upgrade-options.ts";
 import type { ObjectSettings } from "./options.ts";
 import { backendOf, type Served, serve } from "./serve.ts";
 
@@ -27,7 +27,7 @@ export async function serveOnHosts(
       : startStoreHost;
     const engine = await start(storeOptions).catch(async (error: unknown) => {
       if (settings.readOnly || !needsUpgrade(error)) throw error;
-      const { upgradePrefix } = await lazyImport(() => import("../legacy/upgrade-prefix.ts"));
+      const { upgradePrefix } = await lazyImport(() => import("../upgrade/legacy/upgrade-prefix.ts"));
       return upgradePrefix({ options: storeOptions, stuckMs, upgrade }, error);
     });
     const storage = { storage: "etcd", hasArchive: false, compactsEtcd: parsed.settings.etcd.compact } as const;

@@ -12,10 +12,10 @@ import {
 } from "../../../cluster/options/supervisor-options.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { majority } from "../../../raft/quorum.ts";
-import { readMarker } from "../format/format-marker.ts";
-import { type StoredVersion, storedVersion } from "../format/stored-format.ts";
-import { nothingToRead, wouldUpgrade } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
+import { readMarker } from "../upgrade/format-marker.ts";
+import { nothingToRead, wouldUpgrade } from "../upgrade/store/format-errors.ts";
+import { type StoredVersion, storedVersion } from "../upgrade/stored-format.ts";
 
 // What precedes the start of a cluster with `readOnly`. That start writes no marker.
 

@@ -4,9 +4,9 @@ import { Host } from "../../hosts/host.ts";
 import { decodeJson, type Guard, type Manifest, PREFIX_FORMAT } from "../../hosts/layout.ts";
 import { at } from "../../hosts/moving/move.ts";
 import type { HostOptions } from "../../hosts/options.ts";
-import { needsUpgrade } from "../format/start-host.ts";
-import { nothingToRead, SEE_MANUAL, wouldUpgrade } from "../store/format-errors.ts";
 import { STORE_FORMAT } from "../store/protocol.ts";
+import { needsUpgrade } from "../upgrade/start-host.ts";
+import { nothingToRead, SEE_MANUAL, wouldUpgrade } from "../upgrade/store/format-errors.ts";
 
 /**
  * Starts a host for `readOnly`. Joining would create the log of an empty prefix, and raise an earlier format of the

@@ -4,8 +4,8 @@ import { emptyContext } from "../common/async-context.ts";
 import { OPEN_MS } from "../executor/executor.ts";
 import { ask } from "../executor/store-reads.ts";
 import { CHECK_OPTIONS, NEW_ENTRIES, watchOf } from "../executor/store-watch.ts";
-import { Survey } from "../executor/survey.ts";
 import { HEAD, type Head, type LayoutsText, type StoredIndex, type Version } from "../store/protocol.ts";
+import { Survey } from "../upgrade/survey.ts";
 import type { CatchUp, CatchUpHost } from "./catch-up.ts";
 
 /** How often a process looks for the objects of other releases. The replica must still have the changes of that time. */

@@ -17,7 +17,9 @@ export function withObjectStore<Options extends { maxCommandBytes?: unknown; max
 /** The object store as the option `machine`. @param imports whether it converts snapshots of format 1. */
 export function storeMachine(options: ObjectStoreOptions, imports = false): MachineOptions {
   return {
-    module: ownModule(imports ? "services/object/legacy/importing-store" : "services/object/store/object-store"),
+    module: ownModule(
+      imports ? "services/object/upgrade/legacy/importing-store" : "services/object/store/object-store",
+    ),
     options,
   };
 }

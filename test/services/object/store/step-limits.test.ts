@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { queueObject } from "../../../../src/services/object/common/object-names.ts";
-import { verifyIndexes } from "../../../../src/services/object/store/indexes/index-verification.ts";
 import { HELD_INDEX, RECEIPT_PREFIX, ROW_PREFIX } from "../../../../src/services/object/store/keys.ts";
 import {
   ABSENT,
@@ -13,6 +12,7 @@ import {
   type TimerPage,
 } from "../../../../src/services/object/store/protocol.ts";
 import { purgeReceipts, putReceipt } from "../../../../src/services/object/store/receipts.ts";
+import { verifyIndexes } from "../../../../src/services/object/upgrade/store/index-verification.ts";
 import { IndexStore, write } from "./index-store.ts";
 
 // Where a command stops is part of its meaning: a replica that replays the log must stop at the same place.

@@ -26,7 +26,7 @@ export function* queuesIn(state: StateReader, from: string): Generator<readonly 
 
 /**
  * Splits the single record of formats 6 and 7. It adds to the queues' records, since a host that turns an old log into a
- * snapshot counts that log's commands there; see legacy/upgrade-prefix.ts.
+ * snapshot counts that log's commands there; see upgrade/legacy/upgrade-prefix.ts.
  */
 export function splitQueueSizes(state: StateWriter): void {
   const joined = state.get(JOINED_QUEUES) as (readonly [object: string, ...QueueSizes])[] | undefined;
