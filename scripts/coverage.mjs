@@ -19,6 +19,7 @@ const MEASURED = [
   "services/hosts",
   "cluster/archive",
   "services/object/store",
+  "services/object/upgrade/store",
   "services/object/executor",
   "services/object/runner",
 ];

@@ -851,7 +851,7 @@ const MANY_OBJECTS: readonly Mutant[] = [
     "sortable(time + 50)",
   ]),
   mutant("services/object/store/effects.ts", "many objects: a deleted object keeps its timers", [
-    "cancelTimers(state, effect[1]);",
+    "cancelTimers(state, rules, effect[1]);",
     "void cancelTimers;",
   ]),
   mutant("services/object/executor/timer-watch.ts", "many objects: an executor overlooks the timers that it has set", [

@@ -1,12 +1,10 @@
 import { RaftError } from "../../../base/errors/errors.ts";
-import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { Host } from "../../hosts/host.ts";
 import { decodeJson, type Guard, type Manifest, PREFIX_FORMAT } from "../../hosts/layout.ts";
 import { at } from "../../hosts/moving/move.ts";
 import type { HostOptions } from "../../hosts/options.ts";
-import { STORE_FORMAT } from "../store/protocol.ts";
 import { needsUpgrade } from "../upgrade/start-host.ts";
-import { nothingToRead, SEE_MANUAL, wouldUpgrade } from "../upgrade/store/format-errors.ts";
+import { nothingToRead, requireCurrentFormat, SEE_MANUAL, wouldUpgrade } from "../upgrade/store/format-errors.ts";
 
 /**
  * Starts a host for `readOnly`. Joining would create the log of an empty prefix, and raise an earlier format of the
@@ -25,7 +23,7 @@ export async function startReadOnlyHost(options: HostOptions): Promise<Host> {
     if (guard.isFilling) return;
     // A prefix that was moved from a directory does not record its code until a host joins.
     const version = (guard.code ?? (await read<Manifest>(layout.manifest)))?.version ?? 0;
-    if (version < OBJECT_VERSIONS + STORE_FORMAT) throw wouldUpgrade(place, version);
+    requireCurrentFormat(place, version);
     if (guard.format < PREFIX_FORMAT) throw wouldRaise(place, guard.format);
   });
   return Host.start(options).catch((error: unknown) => {

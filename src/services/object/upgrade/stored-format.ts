@@ -8,8 +8,11 @@ import { EntryKind } from "../../../raft/entry.ts";
 import { inspectStore } from "../../../storage/inspection/inspect-store.ts";
 import type { EntryReport } from "../../../storage/inspection/store-report.ts";
 import { findHolder, isElsewhere } from "../../../storage/lock/holder.ts";
-import { HELD_FORMAT, HELD_STEP, HISTORY_FORMAT, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
+import { HELD_STEP, STORE_FORMAT, UPGRADE_STEP } from "../store/protocol.ts";
 import { readMarker } from "./format-marker.ts";
+
+/** The only format that sends a {@link HELD_STEP}. */
+const HELD_FORMAT = 11;
 
 /**
  * Whether a directory may have data of format 1, or of another state machine. Without a marker, as after a restore, the
@@ -60,7 +63,7 @@ export async function storedVersion(path: string): Promise<StoredVersion> {
   let version = Math.max(snapshot?.version ?? 0, applied?.version ?? 0);
   if (problems.length > 0 || version >= OBJECT_VERSIONS + STORE_FORMAT) return { version, problems };
   const marks = new Map([[HELD_FORMAT, pack([HELD_STEP])]]);
-  for (let format = HISTORY_FORMAT; format <= STORE_FORMAT; format++) marks.set(format, pack([UPGRADE_STEP, format]));
+  for (let format = HELD_FORMAT + 1; format <= STORE_FORMAT; format++) marks.set(format, pack([UPGRADE_STEP, format]));
   const onEntries = (entries: readonly EntryReport[]) => {
     for (const [format, mark] of marks) {
       const isMarked = entries.some((entry) => equalBytes(commandIn(entry), mark));

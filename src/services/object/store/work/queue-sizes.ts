@@ -1,6 +1,6 @@
 import { blindDelete } from "../../../../machine/built-in-writer.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
-import { JOINED_QUEUES, QUEUE_PREFIX } from "../keys.ts";
+import { QUEUE_PREFIX } from "../keys.ts";
 import { isPaused } from "./pauses.ts";
 
 // Each queue that has tasks or is paused has a record of its own, so a command touches only those of the queues that it changes.
@@ -22,15 +22,4 @@ export function* queuesIn(state: StateReader, from: string): Generator<readonly 
   for (const [key, sizes] of state.entries({ prefix: QUEUE_PREFIX, from: QUEUE_PREFIX + from })) {
     yield [key.slice(QUEUE_PREFIX.length), sizes as QueueSizes];
   }
-}
-
-/**
- * Splits the single record of formats 6 and 7. It adds to the queues' records, since a host that turns an old log into a
- * snapshot counts that log's commands there; see upgrade/legacy/upgrade-prefix.ts.
- */
-export function splitQueueSizes(state: StateWriter): void {
-  const joined = state.get(JOINED_QUEUES) as (readonly [object: string, ...QueueSizes])[] | undefined;
-  if (joined === undefined) return;
-  for (const [object, ...sizes] of joined) if (sizes.some((size) => size !== 0)) addToSizes(state, object, sizes);
-  blindDelete(state, JOINED_QUEUES);
 }

@@ -5,21 +5,11 @@ import { beginStep } from "../../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, queueObject } from "../../common/object-names.ts";
 import { failingSince, nextAttempt, postponed } from "../../schedules/retry.ts";
+import type { Rules } from "../../upgrade/store/rules.ts";
 import { mapReferences } from "../../values/references.ts";
 import { type ExchangeFields, fieldsOf } from "../exchange.ts";
-import { callbackKey, cancelledKey, GROUP_PREFIX, groupKey, sortable, waitingPrefix } from "../keys.ts";
-import {
-  CALLBACK_FORMAT,
-  CANCELLED_FORMAT,
-  type Callback,
-  type Exchange,
-  type Exchanged,
-  ORIGIN_FORMAT,
-  type Report,
-  type Task,
-  type TaskError,
-} from "../protocol.ts";
-import { openedFormat, recordsFailures } from "../version.ts";
+import { callbackKey, cancelledKey, groupKey, sortable, waitingPrefix } from "../keys.ts";
+import type { Callback, Exchange, Exchanged, Report, Task, TaskError } from "../protocol.ts";
 import { type Floors, lowerFloor, setGroupFloor } from "./due-floors.ts";
 import { isPaused, setPaused } from "./pauses.ts";
 import { addToSizes } from "./queue-sizes.ts";
@@ -56,12 +46,12 @@ const EXPIRED: TaskError = {
 };
 
 /** Applies a worker's command. @param time the log's. */
-export function exchange(state: StateWriter, floors: Floors, command: Exchange, time: number): Exchanged {
+export function exchange(state: StateWriter, rules: Rules, floors: Floors, command: Exchange, time: number): Exchanged {
   const fields = fieldsOf(command);
   const { queue, now, terms } = fields;
   const object = queueObject(queue);
   if (terms?.rate !== undefined) declareRate(state, object, terms.rate);
-  const tasks = new Tasks(state, floors);
+  const tasks = new Tasks(state, rules, floors);
   const mayLease = !isPaused(state, object);
   const exchanged = tasks.exchange(fields, time, mayLease);
   tasks.finish();
@@ -89,17 +79,10 @@ export function leasedTasks(state: StateReader, classes: readonly string[], leas
   return dueTimers(state, classes, floors, end, (timer) => ((timer[2] as Task).lease === lease ? 0 : bytesOf(timer)));
 }
 
-/**
- * For the same commands, formats 8 to 10 may store a position in the record of a group, and all others store 0. Peers
- * replay the log from different entries after an upgrade, so only this keeps their replicas equal.
- */
-export function clearGroupPositions(state: StateWriter): void {
-  for (const [key, position] of state.entries({ prefix: GROUP_PREFIX })) if (position !== 0) state.put(key, 0);
-}
-
 /** Changes tasks for one command. Call `finish` afterwards. */
 export class Tasks {
   readonly #state: StateWriter;
+  readonly #rules: Rules;
   readonly #floors: Floors;
   readonly #timers: Timers;
   /** By pseudo-object, how many pending and failed tasks were added. */
@@ -107,13 +90,12 @@ export class Tasks {
   /** The task that was read last, until anything is written. Most changes follow a read, and so need no second one. */
   #read: readonly [key: string, slot: TimerSlot] | undefined;
   #hasCalledBack = false;
-  /** Whether the index of task-origins.ts is maintained, once this command has read that. */
-  #indexesOrigins: boolean | undefined;
 
   /** @param timers those of the command, if it also changes others. They are finished with the tasks. */
-  constructor(state: StateWriter, floors: Floors, timers = new Timers(state)) {
+  constructor(state: StateWriter, rules: Rules, floors: Floors, timers = new Timers(state, rules)) {
     this.#timers = timers;
     this.#state = state;
+    this.#rules = rules;
     this.#floors = floors;
   }
 
@@ -136,7 +118,7 @@ export class Tasks {
     if (task?.lease !== undefined && task.group !== undefined) {
       this.#dropOriginEntry(object, key, task);
       this.#set(object, key, { ...task, isCancelled: true });
-      if (openedFormat(this.#state) >= CANCELLED_FORMAT) this.#state.put(cancelledKey(object, key), 0);
+      if (this.#rules.indexesCancelled) this.#state.put(cancelledKey(object, key), 0);
     } else if (task !== undefined) this.#remove(object, key, task);
   }
 
@@ -281,7 +263,7 @@ export class Tasks {
       failures,
       failingSince: since,
       error: `${error.name}: ${error.message}`,
-      ...(recordsFailures(this.#state) && { failedAt: now, ...(stack && { stack }) }),
+      ...(this.#rules.recordsFailures && { failedAt: now, ...(stack && { stack }) }),
     };
     const errorDetails = detailsOf(error);
     this.#set(object, key, errorDetails === undefined ? failed : { ...failed, errorDetails });
@@ -297,8 +279,9 @@ export class Tasks {
     // Deleting the object has removed the marker.
     if (this.#state.get(callbackKey(target, key)) === undefined) return;
     const timer = { method, given: joinArguments(first, others), at: now, due: now };
-    if (openedFormat(this.#state) < CALLBACK_FORMAT) this.#timers.set(target, key, timer);
-    else this.#timers.replace(this.#timers.callbackSlot(target, key), { ...timer, isCallback: true });
+    if (this.#rules.marksCallbacks)
+      this.#timers.replace(this.#timers.callbackSlot(target, key), { ...timer, isCallback: true });
+    else this.#timers.set(target, key, timer);
     lowerFloor(this.#floors, target, now, this.#timers.latest);
     this.#hasCalledBack = true;
   }
@@ -346,10 +329,7 @@ export class Tasks {
   }
 
   #originKey(object: string, key: string, task: Task): string | undefined {
-    const entry = originKey(object, key, task);
-    if (entry === undefined) return undefined;
-    this.#indexesOrigins ??= openedFormat(this.#state) >= ORIGIN_FORMAT;
-    return this.#indexesOrigins ? entry : undefined;
+    return this.#rules.indexesOrigins ? originKey(object, key, task) : undefined;
   }
 
   #get(object: string, key: string): Task | undefined {

@@ -2,13 +2,13 @@ import { blindDelete, insert } from "../../../../machine/built-in-writer.ts";
 import { beginStep } from "../../../../machine/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
+import type { Rules } from "../../upgrade/store/rules.ts";
 import {
   callbackKey,
   DUE_PREFIX,
   duePrefix,
   FAILED_PREFIX,
   FAILED_TASK_PREFIX,
-  HELD_INDEX,
   heldPrefix,
   sortable,
   TIMER_PREFIX,
@@ -17,7 +17,6 @@ import {
 } from "../keys.ts";
 import type { KeyedTimer, RenewalCondition, Task, TaskAction, Timer, TimerPage } from "../protocol.ts";
 import { splitKey } from "../records.ts";
-import { recordsSince } from "../version.ts";
 import type { Floors } from "./due-floors.ts";
 import { isKeyless, keylessPrefix } from "./keyless-timers.ts";
 import { hasFailedRun, renewed } from "./renewal.ts";
@@ -101,14 +100,13 @@ export function bytesOf(value: unknown): number {
 /** Changes timers for one command. Call `finish` afterwards. */
 export class Timers {
   readonly #state: StateWriter;
+  readonly #rules: Rules;
   /** The number of the latest timer, once this command has set one. */
   #latest: number | undefined;
-  /** Whether the build of the index of held timers has begun, once this command has read that. */
-  #indexesHeld: boolean | undefined;
-  #recordsSince: boolean | undefined;
 
-  constructor(state: StateWriter) {
+  constructor(state: StateWriter, rules: Rules) {
     this.#state = state;
+    this.#rules = rules;
   }
 
   /** The number of the last timer that this command has set. */
@@ -212,15 +210,11 @@ export class Timers {
 
   #keptSince(object: string, before: StoredTimer | undefined, timer: Timer): number | undefined {
     if (before === undefined || !keepsCondition(object, before[1], timer)) return undefined;
-    this.#recordsSince ??= recordsSince(this.#state);
-    return this.#recordsSince ? sinceOf(before) : undefined;
+    return this.#rules.recordsSince ? sinceOf(before) : undefined;
   }
 
   #heldKey(object: string, stored: StoredTimer): string | undefined {
-    const key = heldKey(object, stored);
-    if (key === undefined) return undefined;
-    this.#indexesHeld ??= this.#state.get(HELD_INDEX) !== undefined;
-    return this.#indexesHeld ? key : undefined;
+    return this.#rules.indexesHeld ? heldKey(object, stored) : undefined;
   }
 }
 
@@ -236,9 +230,9 @@ export function cancelCallbacks(state: StateWriter, object: string): void {
   }
 }
 
-export function cancelTimers(state: StateWriter, object: string): void {
+export function cancelTimers(state: StateWriter, rules: Rules, object: string): void {
   const prefix = `${TIMER_PREFIX}${object}\0`;
-  const timers = new Timers(state);
+  const timers = new Timers(state, rules);
   for (const [key] of state.entries({ prefix })) {
     beginStep();
     timers.set(object, key.slice(prefix.length), null);

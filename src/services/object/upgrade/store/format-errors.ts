@@ -18,6 +18,11 @@ export function nothingToRead(place: string): RaftError {
   );
 }
 
+/** For a read-only start. @param version that of the state. @throws RaftError `ERR_READ_ONLY` if it has an earlier format. */
+export function requireCurrentFormat(place: string, version: number): void {
+  if (version < OBJECT_VERSIONS + STORE_FORMAT) throw wouldUpgrade(place, version);
+}
+
 /** The error of a read-only start on data that does not have the current format. @param version that of its state, if known. */
 export function wouldUpgrade(place: string, version = 0): RaftError {
   const found =
