@@ -10,7 +10,7 @@ const ACCEPT_NEW_CODE =
 /** For commands that other code of the same version has accepted. */
 export const OTHER_CODE_ADVICE =
   `${ACCEPT_NEW_CODE}. Otherwise start the previous code, and end it with stop(), which leaves nothing to replay ` +
-  "(with snapshotEvery: 0, call snapshot() first). An app that calls stop() on SIGINT and SIGTERM avoids this, also under node --watch";
+  "(with snapshotEvery: 0, call snapshot() first). A server should call stop() on SIGINT and SIGTERM, also under node --watch";
 
 /** For a state that a higher version of the state machine has written. */
 export const FOR_NEWER_STATE =
