@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Supervisor } from "../src/index.ts";
-import { decode, encode } from "../src/machine/codec.ts";
+import { decode, encode } from "../src/machine/codec/codec.ts";
 import { compiled } from "./built/compiled.ts";
 import { everyCall } from "./fixtures/every-call.ts";
 

@@ -2,7 +2,7 @@ import { type ErrorTag, errorTagOf, tagged } from "../base/errors/error-data.ts"
 import { RaftError } from "../base/errors/errors.ts";
 import { isObject } from "../base/is-object.ts";
 import type { Applied } from "./applied.ts";
-import { beginCommand, endCommand } from "./command-clock.ts";
+import { beginCommand, endCommand } from "./clock/command-clock.ts";
 import { dropPromise, promiseMessage } from "./contract/promises.ts";
 import type { ApplyContext, StateMachine } from "./state-machine.ts";
 import { toThrown } from "./to-thrown.ts";

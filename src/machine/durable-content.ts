@@ -1,6 +1,6 @@
 import { type KeyedRecord, type PagedTable, readRange } from "../base/sorted-records.ts";
-import { pack, packTransient } from "./codec.ts";
-import { joinRows } from "./rows.ts";
+import { pack, packTransient } from "./codec/codec.ts";
+import { joinRows } from "./codec/rows.ts";
 import { joinContent } from "./snapshot-content.ts";
 
 /*

@@ -1,5 +1,5 @@
 import { type Batch, EntryKind, EntryReader } from "../raft/entry.ts";
-import type { StateMachineKind } from "./kinds.ts";
+import type { StateMachineKind } from "./release/kinds.ts";
 import { SESSION_HEADER_BYTES } from "./sessions.ts";
 
 /**

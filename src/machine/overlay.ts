@@ -11,11 +11,11 @@ import {
   PUT_DECODED,
   PUT_TEXT,
 } from "./built-in-writer.ts";
-import { decodeWithin, encode } from "./codec.ts";
+import { decodeWithin, encode } from "./codec/codec.ts";
+import { isWellFormed } from "./codec/well-formed.ts";
 import { checkRange } from "./contract/ranges.ts";
 import type { StateRange, StateReader, StateWriter } from "./state-machine.ts";
 import { UncoveredRecords } from "./uncovered-records.ts";
-import { isWellFormed } from "./well-formed.ts";
 
 /** The maximum key size, in UTF-8 bytes. Such a key fits into LMDB even if every character takes more bytes there. */
 const MAX_KEY_BYTES = 1_200;

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { FormerCluster } from "./command-clock.ts";
+import type { FormerCluster } from "./clock/command-clock.ts";
 
 // A cluster that `restore` creates abandons whatever its original did after the backup. Its id marks it as restored: it
 // is a UUID of version 8, which is left to applications, and all other ids have version 4. Directories, backups and

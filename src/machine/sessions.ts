@@ -2,8 +2,8 @@ import Denque from "denque";
 import type { Outcome, RaftErrorCode } from "../base/errors/errors.ts";
 import type { ByteRange } from "../raft/entry.ts";
 import type { Applied } from "./apply.ts";
-import { decode, decodeResults, encodeResults, pack, valueOfResult } from "./codec.ts";
-import { Source } from "./source.ts";
+import { decode, decodeResults, encodeResults, pack, valueOfResult } from "./codec/codec.ts";
+import { Source } from "./codec/source.ts";
 
 /*
  * A client that gets no reply cannot tell whether its command was applied, so it must resend the command, and the

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { unlessThrown } from "../base/errors/thrown.ts";
 import { isObject } from "../base/is-object.ts";
 import { MAX_TEXT_LENGTH, type Thrown, withLazyStack } from "./applied.ts";
-import { encode } from "./codec.ts";
+import { encode } from "./codec/codec.ts";
 
 /** Errors that JavaScript itself throws. They point to a bug, so the stack is worth storing in a session. */
 const BUGS = [TypeError, ReferenceError, RangeError, SyntaxError];

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { answerQuery, applyCommand, applyEncoded } from "../../src/machine/apply.ts";
-import { pack } from "../../src/machine/codec.ts";
+import { pack } from "../../src/machine/codec/codec.ts";
 import { acceptsEncoded } from "../../src/machine/offers.ts";
 import { warnOfOverflows } from "../../src/machine/stack-overflow.ts";
 import type { ApplyContext, StateMachine } from "../../src/machine/state-machine.ts";

@@ -3,7 +3,14 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { RaftError } from "../../src/base/errors/errors.ts";
 import type { Applied } from "../../src/machine/apply.ts";
-import { decode, decodeResults, encode, encodeResults, encodeWithHeadroom, pack } from "../../src/machine/codec.ts";
+import {
+  decode,
+  decodeResults,
+  encode,
+  encodeResults,
+  encodeWithHeadroom,
+  pack,
+} from "../../src/machine/codec/codec.ts";
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 

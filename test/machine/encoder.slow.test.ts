@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { Packr } from "msgpackr/pack";
 import { describe, expect, test } from "vitest";
-import { decode } from "../../src/machine/codec.ts";
-import { Encoder } from "../../src/machine/encoder.ts";
+import { decode } from "../../src/machine/codec/codec.ts";
+import { Encoder } from "../../src/machine/codec/encoder.ts";
 
 const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false, copyBuffers: true });
 

@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { parseOptions } from "../../src/cluster/options/supervisor-options.ts";
 import { Supervisor } from "../../src/index.ts";
-import { checkExport, describeClass } from "../../src/machine/exported-class.ts";
+import { checkExport, describeClass } from "../../src/machine/loading/exported-class.ts";
 import { simulate } from "../../src/tools/testing/index.ts";
 import { PATIENT, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { kill } from "./fixtures/releases.ts";

@@ -103,7 +103,7 @@ describe("loadMachine, compiled, in a thread", () => {
         rootDir: join(root, "src"),
         typeRoots: [join(root, "node_modules/@types")],
       },
-      files: [join(root, "src/cluster/replica/load-machine.ts"), join(root, "src/machine/tsx.ts")],
+      files: [join(root, "src/cluster/replica/load-machine.ts"), join(root, "src/machine/loading/tsx.ts")],
       include: [],
     };
     await writeFile(join(folder, "tsconfig.json"), JSON.stringify(config));

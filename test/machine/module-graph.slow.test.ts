@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { probeMachine } from "../../src/cluster/deploy/probe/probe-machine.ts";
-import { hashOfCode, hashOfText, isHashOf } from "../../src/machine/code-hash.ts";
+import { hashOfCode, hashOfText, isHashOf } from "../../src/machine/release/code-hash.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { compiled } from "../built/compiled.ts";
 

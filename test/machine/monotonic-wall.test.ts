@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { MonotonicWall } from "../../src/machine/monotonic-wall.ts";
+import { MonotonicWall } from "../../src/machine/clock/monotonic-wall.ts";
 
 const BEGIN = 1e12;
 

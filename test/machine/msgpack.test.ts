@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { pack } from "../../src/machine/codec.ts";
+import { pack } from "../../src/machine/codec/codec.ts";
 import {
   endOfPlain,
   isAscii,
@@ -10,7 +10,7 @@ import {
   uintBytes,
   uintIn,
   writeUintBefore,
-} from "../../src/machine/msgpack.ts";
+} from "../../src/machine/codec/msgpack.ts";
 
 const plain = fc.oneof(
   fc.string({ unit: "binary", maxLength: 300 }),

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { WriteBackSchedule } from "../../src/actors/peer/write-back-schedule.ts";
 import { blindDelete, defer, getStored, putDecoded, putText } from "../../src/machine/built-in-writer.ts";
-import { encode } from "../../src/machine/codec.ts";
+import { encode } from "../../src/machine/codec/codec.ts";
 import { Overlay, type StateTable } from "../../src/machine/overlay.ts";
 import type { StateWriter } from "../../src/machine/state-machine.ts";
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { joinRows, readRows } from "../../src/machine/rows.ts";
+import { joinRows, readRows } from "../../src/machine/codec/rows.ts";
 
 const rows = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 30 });
 

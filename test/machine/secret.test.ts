@@ -2,8 +2,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
-import { hashOfCode, sourceOfModule } from "../../src/machine/code-hash.ts";
-import { commandBytes, runAsCommand, runAt, seedCommands, setCommandSecret } from "../../src/machine/command-clock.ts";
+import {
+  commandBytes,
+  runAsCommand,
+  runAt,
+  seedCommands,
+  setCommandSecret,
+} from "../../src/machine/clock/command-clock.ts";
+import { hashOfCode, sourceOfModule } from "../../src/machine/release/code-hash.ts";
 import { temporaryFolder } from "../actors/fixtures/cluster.ts";
 
 describe("the bytes of a command", () => {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Applied } from "../../src/machine/apply.ts";
-import { decodeWithin, pack } from "../../src/machine/codec.ts";
+import { decodeWithin, pack } from "../../src/machine/codec/codec.ts";
 import {
   MAX_RESULTS,
   MAX_SESSIONS,

@@ -2,8 +2,8 @@ import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { open, Supervisor } from "../../src/index.ts";
-import { decode, encode } from "../../src/machine/codec.ts";
-import { runAt, seedCommands } from "../../src/machine/command-clock.ts";
+import { runAt, seedCommands } from "../../src/machine/clock/command-clock.ts";
+import { decode, encode } from "../../src/machine/codec/codec.ts";
 import { COMMAND_READINGS, withReadings } from "../../src/tools/testing/globals/readings.ts";
 import { openInMemory, simulateCluster } from "../../src/tools/testing/index.ts";
 

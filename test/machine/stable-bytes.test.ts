@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { encodeResults, pack } from "../../src/machine/codec.ts";
+import { encodeResults, pack } from "../../src/machine/codec/codec.ts";
 
 // A logged command must write the same bytes in every release. msgpackr 2.1.6 would change those below.
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { takeSnapshot } from "../../src/machine/contract/snapshots.ts";
-import { factoryOf } from "../../src/machine/load.ts";
+import { factoryOf } from "../../src/machine/loading/load.ts";
 import { beginMachineRestoration, restoreMachine } from "../../src/machine/state-field/restore.ts";
 import type { StateMachine, StateMachineClass } from "../../src/machine/state-machine.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";

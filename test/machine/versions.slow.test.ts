@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { KeyValueMap } from "../../src/cluster/kv/map/key-value.ts";
 import { restore } from "../../src/index.ts";
-import { declarationOf } from "../../src/machine/versions.ts";
+import { declarationOf } from "../../src/machine/release/versions.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";

@@ -111,7 +111,7 @@ test("a peer with a machine in TypeScript loads no tool", async () => {
     const machine = new URL("./machine.ts", import.meta.url);
     await (await Supervisor.start({ peers: 1, machine, snapshotEvery: 0 })).stop();`);
   const modules = threadsOf(threads, PEER).flatMap((thread) => thread.modules);
-  expect(modules).toContain("machine/tsx");
+  expect(modules).toContain("machine/loading/tsx");
   expect(modules.filter((module) => TOOLS.some((path) => module.startsWith(path)))).toEqual([]);
 });
 
@@ -175,7 +175,7 @@ test.each([
   const others = [...NOT_IN_THREADS, "services/object/", "encoding/"];
   for (const peer of peers) expectLean(peer, 10, [...others, "actors/supervision/", "cluster/options/schema"]);
   for (const supervisor of supervisors) {
-    expectLean(supervisor, 8, [...others, "actors/peer/", "raft/raft", "machine/codec"]);
+    expectLean(supervisor, 8, [...others, "actors/peer/", "raft/raft", "machine/codec/codec"]);
     expect(supervisor.packages).toEqual([]);
   }
   const urls = threads.flatMap((thread) => thread.urls);

@@ -276,7 +276,7 @@ describe("the package", { timeout: LONG_MS }, () => {
   test("reports a command's steps to the peer from a state machine in another bundle", async () => {
     const program = `
       import Machine from "./node_modules/flotilla/dist/services/etcd/machine.js";
-      import { watchSteps } from "./node_modules/flotilla/dist/machine/command-clock.js";
+      import { watchSteps } from "./node_modules/flotilla/dist/machine/clock/command-clock.js";
       watchSteps(() => console.log("step"));
       const put = ["Put", Uint8Array.of(10, 1, 107), null];
       new Machine().apply([put, put], {}, { get() {}, put() {}, entries: () => [] });`;

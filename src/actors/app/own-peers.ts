@@ -28,7 +28,7 @@ import { Control } from "../../cluster/threads/control.ts";
 import type { ThreadLease } from "../../cluster/threads/idle-threads.ts";
 import { createMachineCalls, MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import { startRun } from "../../cluster/threads/thread.ts";
-import type { MachineSpec } from "../../machine/load.ts";
+import type { MachineSpec } from "../../machine/loading/load.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { createFence, Fence } from "../../storage/lock/fence.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";

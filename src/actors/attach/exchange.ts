@@ -1,7 +1,7 @@
 import type { RaftErrorCode } from "../../base/errors/errors.ts";
 import type { Port } from "../../cluster/client/channel.ts";
 import { type ChannelReply, type ChannelRequest, QUERY_OVERHEAD_BYTES } from "../../cluster/client/protocol.ts";
-import { decodeResults } from "../../machine/codec.ts";
+import { decodeResults } from "../../machine/codec/codec.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { ChannelMessage } from "./messages.ts";
 

@@ -3,8 +3,8 @@ import type { ChannelRequest, Consistency } from "../../cluster/client/protocol.
 import { Queries, type QueryBatch } from "../../cluster/replica/queries.ts";
 import type { Replies } from "../../cluster/replica/replies.ts";
 import type { Applied } from "../../machine/apply.ts";
-import { encodeResults } from "../../machine/codec.ts";
-import { hasCommand } from "../../machine/versions.ts";
+import { encodeResults } from "../../machine/codec/codec.ts";
+import { hasCommand } from "../../machine/release/versions.ts";
 import type { Effects } from "../../raft/effects.ts";
 import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";

@@ -1,5 +1,5 @@
 import { crc32 } from "../../base/bytes/crc32.ts";
-import { markIn } from "../../machine/versions.ts";
+import { markIn } from "../../machine/release/versions.ts";
 import type { Effects, Outgoing, Save } from "../../raft/effects.ts";
 import {
   type Batch,

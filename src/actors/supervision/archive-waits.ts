@@ -5,7 +5,7 @@ import type { Archiver } from "../../cluster/archive/writing/archiver.ts";
 import { openArchiver } from "../../cluster/archive/writing/open-archiver.ts";
 import type { ArchiveAnswer } from "../../cluster/client/archived.ts";
 import { expendableIn } from "../../machine/expendable.ts";
-import { kindOfModule } from "../../machine/kinds.ts";
+import { kindOfModule } from "../../machine/release/kinds.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
 import { ArchiveCell } from "../shared/archive-cell.ts";
 import type { SupervisorData } from "../shared/protocol.ts";

@@ -1,5 +1,5 @@
 import { openCluster } from "../../cluster/directory/open-cluster.ts";
-import { decode } from "../../machine/codec.ts";
+import { decode } from "../../machine/codec/codec.ts";
 import { EntryKind, forEachEntry } from "../../raft/entry.ts";
 import { noGate } from "../../storage/gate.ts";
 import { LmdbStore } from "../../storage/lmdb.ts";

@@ -1,4 +1,4 @@
-import { decode } from "../../machine/codec.ts";
+import { decode } from "../../machine/codec/codec.ts";
 import { readSessionHeader, SESSION_HEADER_BYTES } from "../../machine/sessions.ts";
 import { EntryKind, parseConfiguration, wholeOf } from "../../raft/entry.ts";
 import type { EntryReport } from "../../storage/inspection/store-report.ts";

@@ -6,7 +6,7 @@ import { addAbortSignal } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors/errors.ts";
 import { unlessThrown } from "../../base/errors/thrown.ts";
-import type { FormerCluster } from "../../machine/command-clock.ts";
+import type { FormerCluster } from "../../machine/clock/command-clock.ts";
 import { restoredClusterId } from "../../machine/restores.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { type BackupHeader, headerToShow } from "../../storage/backup/backup-format.ts";

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors/errors.ts";
 import { type Clock, sleep } from "../../base/time/clock.ts";
-import { kindOfModule } from "../../machine/kinds.ts";
+import { kindOfModule } from "../../machine/release/kinds.ts";
 import type { ArchiveRequest } from "./archived.ts";
 import type { Call } from "./call.ts";
 import type { StallCause } from "./stall-cause.ts";

@@ -4,7 +4,7 @@ import type { RaftError } from "../../base/errors/errors.ts";
 import { withoutStack } from "../../base/errors/without-stack.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import type { Applied } from "../../machine/apply.ts";
-import { decodeResults } from "../../machine/codec.ts";
+import { decodeResults } from "../../machine/codec/codec.ts";
 import { BATCH_HEADER_BYTES, ENTRY_HEADER_BYTES, EntryKind, packRanges, rangeBytes } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Call, CallOptions } from "./call.ts";

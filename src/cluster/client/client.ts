@@ -5,8 +5,8 @@ import { type OptionNames, strictOptions } from "../../base/options/option-names
 import { FUNCTION, numberIn, SIGNAL } from "../../base/options/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import { encode, encodeRange } from "../../machine/codec.ts";
-import { hasMap, kindOfModule, type StateMachineKind } from "../../machine/kinds.ts";
+import { encode, encodeRange } from "../../machine/codec/codec.ts";
+import { hasMap, kindOfModule, type StateMachineKind } from "../../machine/release/kinds.ts";
 import { wholeOf } from "../../raft/entry.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { delay } from "../../timers.ts";

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { decodeWithin } from "../../machine/codec.ts";
+import { decodeWithin } from "../../machine/codec/codec.ts";
 import type { Call } from "./call.ts";
 
 /** Receives a copy of a command as it is proposed, and a promise that settles as its call does. */

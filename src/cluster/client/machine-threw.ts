@@ -1,7 +1,7 @@
 import type { RaftError } from "../../base/errors/errors.ts";
 import { withoutStack } from "../../base/errors/without-stack.ts";
 import type { Thrown } from "../../machine/apply.ts";
-import { decode } from "../../machine/codec.ts";
+import { decode } from "../../machine/codec/codec.ts";
 import type { CallOptions } from "./call.ts";
 import { callError } from "./call-errors.ts";
 

@@ -3,7 +3,7 @@ import { isEqual } from "../../base/is-equal.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import { interruptible } from "../../base/time/interruptible.ts";
 import type { Outcome } from "../../base/time/outcome.ts";
-import { decode, pack } from "../../machine/codec.ts";
+import { decode, pack } from "../../machine/codec/codec.ts";
 import { type ByteRange, wholeOf } from "../../raft/entry.ts";
 import type { Call } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import { isHashOf } from "../../machine/code-hash.ts";
-import type { Declaration } from "../../machine/versions.ts";
+import { isHashOf } from "../../machine/release/code-hash.ts";
+import type { Declaration } from "../../machine/release/versions.ts";
 import { majority } from "../../raft/quorum.ts";
 import { IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./advice.ts";
 import { type Replayed, replayedFrom, type StoredVersions } from "./version-check.ts";

@@ -1,4 +1,4 @@
-import { isHashOf } from "../../machine/code-hash.ts";
+import { isHashOf } from "../../machine/release/code-hash.ts";
 import type { Release } from "./release.ts";
 import { replayedFrom, type StoredVersions } from "./version-check.ts";
 

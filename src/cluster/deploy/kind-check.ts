@@ -5,8 +5,8 @@ import {
   otherWritersOfLog,
   otherWritersOfState,
   overlap,
-} from "../../machine/kind-rules.ts";
-import type { StateMachineKind } from "../../machine/kinds.ts";
+} from "../../machine/release/kind-rules.ts";
+import type { StateMachineKind } from "../../machine/release/kinds.ts";
 import type { RecordStore } from "../../storage/tables/record-store.ts";
 
 /*

@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import type { MachineNames } from "../../machine/names.ts";
-import type { Declaration } from "../../machine/versions.ts";
+import type { MachineNames } from "../../machine/release/names.ts";
+import type { Declaration } from "../../machine/release/versions.ts";
 import type { StoredVersions } from "./version-check.ts";
 
 /*

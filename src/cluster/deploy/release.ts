@@ -1,4 +1,4 @@
-import type { Declaration } from "../../machine/versions.ts";
+import type { Declaration } from "../../machine/release/versions.ts";
 
 /** A user's state machine that is about to start. */
 export interface Release {

@@ -1,13 +1,13 @@
-import type { MachineNames } from "../../machine/names.ts";
-import { withoutSecret } from "../../machine/secret.ts";
-import type { AnyStateMachine } from "../../machine/state-machine.ts";
+import type { MachineNames } from "../../machine/release/names.ts";
+import { withoutSecret } from "../../machine/release/secret.ts";
 import {
   type Declaration,
   declarationOf,
   markInForce,
   type VersionRun,
   VersionScanner,
-} from "../../machine/versions.ts";
+} from "../../machine/release/versions.ts";
+import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { readLog } from "../../raft/entry.ts";
 import type { AppliedState, Store } from "../../storage/store.ts";
 

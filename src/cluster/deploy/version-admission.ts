@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import type { Declaration } from "../../machine/versions.ts";
+import type { Declaration } from "../../machine/release/versions.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { admit } from "./admit.ts";
 import { findOtherCode, leftOutError } from "./code-check.ts";

@@ -1,9 +1,9 @@
 import { tagged } from "../../base/errors/error-data.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { unlessThrown } from "../../base/errors/thrown.ts";
-import type { MachineNames } from "../../machine/names.ts";
-import { versionNumber } from "../../machine/version-number.ts";
-import type { Declaration, VersionRun } from "../../machine/versions.ts";
+import type { MachineNames } from "../../machine/release/names.ts";
+import { versionNumber } from "../../machine/release/version-number.ts";
+import type { Declaration, VersionRun } from "../../machine/release/versions.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { AppliedState } from "../../storage/store.ts";
 import { FOR_NEWER_STATE, IN_DEVELOPMENT } from "./advice.ts";

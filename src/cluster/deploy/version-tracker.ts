@@ -5,7 +5,7 @@ import {
   markInForce,
   readSecret,
   readVersionMark,
-} from "../../machine/versions.ts";
+} from "../../machine/release/versions.ts";
 import type { Batch, ByteRange } from "../../raft/entry.ts";
 
 /** The log that a replica is about to apply. */
@@ -20,7 +20,7 @@ export interface LogAhead {
 }
 
 /**
- * Follows the version marks of the log while it is applied; see machine/versions.ts.
+ * Follows the version marks of the log while it is applied; see machine/release/versions.ts.
  *
  * Invariant: what it returns depends only on the committed log, so it is the same on every replica.
  */

@@ -1,4 +1,4 @@
-import type { FormerCluster } from "../../machine/command-clock.ts";
+import type { FormerCluster } from "../../machine/clock/command-clock.ts";
 import { checkFlushes } from "../../storage/files/sync.ts";
 import { openDiskSet } from "./disks/disk-set-client.ts";
 import { hasChanged, initialOf } from "./identity.ts";

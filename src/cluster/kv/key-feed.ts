@@ -1,6 +1,6 @@
 import { append } from "../../base/group.ts";
 import { isObject } from "../../base/is-object.ts";
-import { decode, pack } from "../../machine/codec.ts";
+import { decode, pack } from "../../machine/codec/codec.ts";
 import type { ChangeReader, ChangeSource, Found, Wanted } from "./change-reader.ts";
 import { KeyIndex } from "./key-index.ts";
 import { isSendable } from "./map/arguments.ts";

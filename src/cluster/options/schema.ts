@@ -9,8 +9,8 @@ import { BOOLEAN, integerIn, numberIn, numberThat, oneOf } from "../../base/opti
 import { parseStrictly } from "../../base/options/parse-strictly.ts";
 import { isPeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
 import { overlap } from "../../base/system/nested-paths.ts";
-import { describeClass } from "../../machine/exported-class.ts";
-import type { MachineSpec } from "../../machine/load.ts";
+import { describeClass } from "../../machine/loading/exported-class.ts";
+import type { MachineSpec } from "../../machine/loading/load.ts";
 import { DEFAULT_SNAPSHOT_EVERY } from "../../raft/options.ts";
 import { MAX_TIMER_MS } from "../../timers.ts";
 import type { ArchiveSettings } from "../archive/archived-log.ts";

@@ -1,6 +1,6 @@
 import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { Applied } from "../../machine/apply.ts";
-import { encodeResults } from "../../machine/codec.ts";
+import { encodeResults } from "../../machine/codec/codec.ts";
 import { type Queries, queryReader, type WaitingQueries } from "./queries.ts";
 import type { Replica } from "./replica.ts";
 import type { Replies } from "./replies.ts";

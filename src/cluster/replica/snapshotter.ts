@@ -1,6 +1,6 @@
 import { RaftError } from "../../base/errors/errors.ts";
 import { isInstance, messageOf } from "../../base/errors/thrown.ts";
-import { reportProgress } from "../../machine/command-clock.ts";
+import { reportProgress } from "../../machine/clock/command-clock.ts";
 import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
 
 /**

@@ -1,5 +1,5 @@
 import type { Applied } from "../../machine/apply.ts";
-import { encode } from "../../machine/codec.ts";
+import { encode } from "../../machine/codec/codec.ts";
 import { digestOf } from "../../machine/result-hash.ts";
 import type { TracedOutcome } from "../monitoring/trace.ts";
 

@@ -4,7 +4,7 @@ import { appFlags, onlyWith } from "../../base/system/app-flags.ts";
 import { heapLimits } from "../../base/system/memory-limit.ts";
 import { forgetAbort, whenAborted } from "../../base/time/abort.ts";
 import { checkHome, ownModule } from "../../home.ts";
-import { OWN_THREAD } from "../../machine/typescript.ts";
+import { OWN_THREAD } from "../../machine/loading/typescript.ts";
 import { delay } from "../../timers.ts";
 import { withCompileCache } from "./compile-cache.ts";
 import { isPausedInDebugger } from "./debugger.ts";

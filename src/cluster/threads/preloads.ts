@@ -9,7 +9,7 @@ const learned = new Map<string, RaftError | undefined>();
 /** The flags of a thread that runs these preloads of the app, after flotilla's own, which replaces the clocks. */
 export function flagsWithPreloads(preloads: readonly string[]): readonly string[] {
   const { common } = appFlags();
-  const url = ownModule("machine/first-preload");
+  const url = ownModule("machine/loading/first-preload");
   // Node.js runs every `--require` before any `--import`.
   const first = process.features.require_module ? ["--require", fileURLToPath(url)] : ["--import", url.href];
   return [...common, ...first, ...preloads];

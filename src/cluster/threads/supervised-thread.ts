@@ -3,7 +3,7 @@ import { type ErrorData, fromErrorData } from "../../base/errors/error-data.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { messageOf } from "../../base/errors/thrown.ts";
 import { withTimeout } from "../../base/time/with-timeout.ts";
-import { OWN_THREAD } from "../../machine/typescript.ts";
+import { OWN_THREAD } from "../../machine/loading/typescript.ts";
 import { clearTimeout, nextIteration, setTimeout } from "../../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
 import type { ThreadLease } from "./idle-threads.ts";

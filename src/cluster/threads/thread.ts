@@ -5,7 +5,7 @@ import { appFlags, onlyWith } from "../../base/system/app-flags.ts";
 import { heapLimits } from "../../base/system/memory-limit.ts";
 import { enclose, isOwn } from "../../base/system/own-messages.ts";
 import { ownModule } from "../../home.ts";
-import { OWN_THREAD } from "../../machine/typescript.ts";
+import { OWN_THREAD } from "../../machine/loading/typescript.ts";
 import { withCompileCache } from "./compile-cache.ts";
 import { runInPool, type ThreadLease } from "./idle-threads.ts";
 import { forwardOutput } from "./output.ts";

@@ -1,7 +1,7 @@
 import { messageOf } from "../../base/errors/thrown.ts";
 import { strictOptions } from "../../base/options/option-names.ts";
 import { BOOLEAN, STRING } from "../../base/options/option-types.ts";
-import { isOldCommandRunning } from "../command-clock.ts";
+import { isOldCommandRunning } from "../clock/command-clock.ts";
 import type { StateRange } from "../state-machine.ts";
 
 const RANGE = strictOptions<StateRange>("entries: range.", {

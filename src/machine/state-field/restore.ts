@@ -1,10 +1,10 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import { constructMachine, migrationEntry, runAt } from "../command-clock.ts";
+import { constructMachine, migrationEntry, runAt } from "../clock/command-clock.ts";
 import { refuseUnfinished } from "../contract/promises.ts";
 import { beginRestoration, restoreSnapshot } from "../contract/snapshots.ts";
 import { type GradualMachine, restoresGradually } from "../offers.ts";
+import { versionNumber } from "../release/version-number.ts";
 import type { Restoration, SimpleStateMachine } from "../state-machine.ts";
-import { versionNumber } from "../version-number.ts";
 import { loadStoredState, type Maker, makerOf } from "./instances.ts";
 import { isStoredState, SIGNATURE } from "./signature.ts";
 import { storesState } from "./stores-state.ts";

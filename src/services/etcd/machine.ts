@@ -1,7 +1,7 @@
 import { ownModule } from "../../home.ts";
-import { beginStep } from "../../machine/command-clock.ts";
-import { noteBuiltIn } from "../../machine/kinds.ts";
+import { beginStep } from "../../machine/clock/command-clock.ts";
 import { BORROWS_BYTES } from "../../machine/offers.ts";
+import { noteBuiltIn } from "../../machine/release/kinds.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
 import { EtcdError } from "./errors.ts";
 import {

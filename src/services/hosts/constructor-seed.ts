@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { formerOf } from "../../cluster/backup/make-cluster.ts";
-import type { FormerCluster } from "../../machine/command-clock.ts";
-import type { Kinds } from "../../machine/kind-rules.ts";
+import type { FormerCluster } from "../../machine/clock/command-clock.ts";
+import type { Kinds } from "../../machine/release/kind-rules.ts";
 import type { BackupHeader } from "../../storage/backup/backup-format.ts";
 
 /*

@@ -1,5 +1,5 @@
 import { type Clock, sleep } from "../../base/time/clock.ts";
-import type { FormerCluster } from "../../machine/command-clock.ts";
+import type { FormerCluster } from "../../machine/clock/command-clock.ts";
 import { INITIAL_STATE } from "../../storage/backup/backup-format.ts";
 import type { HostLease } from "./host-lease.ts";
 import { join } from "./join.ts";

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { RaftError } from "../../base/errors/errors.ts";
 import { sleep } from "../../base/time/clock.ts";
-import { overlap } from "../../machine/kind-rules.ts";
+import { overlap } from "../../machine/release/kind-rules.ts";
 import { is } from "./connection/etcd.ts";
 import { newPast } from "./constructor-seed.ts";
 import {

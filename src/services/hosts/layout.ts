@@ -1,8 +1,8 @@
 import { getFloat64, getUint32, setFloat64, setUint32 } from "../../base/bytes/bytes.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { unlessThrown } from "../../base/errors/thrown.ts";
-import type { FormerCluster } from "../../machine/command-clock.ts";
-import type { Kinds } from "../../machine/kind-rules.ts";
+import type { FormerCluster } from "../../machine/clock/command-clock.ts";
+import type { Kinds } from "../../machine/release/kind-rules.ts";
 
 /*
  * The keys of a replicated state machine in etcd, all under the prefix chosen by the app:

@@ -1,4 +1,5 @@
 import { RaftError } from "../../base/errors/errors.ts";
+import { OBJECT_VERSIONS } from "../../machine/offers.ts";
 import {
   commandsOf,
   type Kinds,
@@ -6,9 +7,8 @@ import {
   otherWritersOfLog,
   otherWritersOfState,
   overlap,
-} from "../../machine/kind-rules.ts";
-import type { StateMachineKind } from "../../machine/kinds.ts";
-import { OBJECT_VERSIONS } from "../../machine/offers.ts";
+} from "../../machine/release/kind-rules.ts";
+import type { StateMachineKind } from "../../machine/release/kinds.ts";
 import { INITIAL_STATE } from "../../storage/backup/backup-format.ts";
 import { asText, type Code } from "./layout.ts";
 import { type PrefixReader, readPages, type StartPoint, stampLog } from "./log/stored-log.ts";

@@ -3,7 +3,7 @@ import type { ErrorData } from "../../base/errors/error-data.ts";
 import type { RaftErrorCode } from "../../base/errors/errors.ts";
 import type { PurgeAnswer, PurgeState } from "../../cluster/client/purge.ts";
 import type { ThreadReport } from "../../cluster/threads/supervised-thread.ts";
-import type { MachineSpec } from "../../machine/load.ts";
+import type { MachineSpec } from "../../machine/loading/load.ts";
 
 /** How to reach an etcd cluster, and what a replicated state machine may do there; see `EtcdOptions`. */
 export interface EtcdSettings {

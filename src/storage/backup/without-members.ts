@@ -8,7 +8,7 @@ export function withoutMembers(batch: Batch): Batch {
   return isConfiguration(batch.bytes) ? stampBatch(fillerNoop(), batch) : batch;
 }
 
-/** Packs a no-op that stands in for another entry. It has data, since an empty one has a meaning; see machine/versions.ts. */
+/** Packs a no-op that stands in for another entry. It has data, since an empty one has a meaning; see machine/release/versions.ts. */
 export function fillerNoop(): Uint8Array {
   return packEntries(EntryKind.noop, [Buffer.from("filler")]);
 }

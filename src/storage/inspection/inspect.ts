@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { RaftError } from "../../base/errors/errors.ts";
 import { readRange } from "../../base/sorted-records.ts";
-import { withoutSecret } from "../../machine/secret.ts";
+import { withoutSecret } from "../../machine/release/secret.ts";
 import { type Batch, batchPosition, type ConfigurationEntry, configurationIn, forEachEntry } from "../../raft/entry.ts";
 import { decodeRecord, unsealBatch, unsealChunk, unsealMachineRecord } from "../tables/codec.ts";
 import {

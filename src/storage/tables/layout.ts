@@ -1,5 +1,5 @@
-import type { StateMachineKind } from "../../machine/kinds.ts";
-import type { MachineNames } from "../../machine/names.ts";
+import type { StateMachineKind } from "../../machine/release/kinds.ts";
+import type { MachineNames } from "../../machine/release/names.ts";
 import type { HardState } from "../../raft/effects.ts";
 import type { Batch, Configuration, ConfigurationEntry } from "../../raft/entry.ts";
 import type { TermRun } from "../../raft/log.ts";

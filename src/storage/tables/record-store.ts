@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { invariant, RaftError } from "../../base/errors/errors.ts";
-import type { StateMachineKind } from "../../machine/kinds.ts";
-import type { MachineNames } from "../../machine/names.ts";
+import type { StateMachineKind } from "../../machine/release/kinds.ts";
+import type { MachineNames } from "../../machine/release/names.ts";
 import type { Save, SnapshotChunk } from "../../raft/effects.ts";
 import type { Batch, ConfigurationEntry } from "../../raft/entry.ts";
 import type { AppliedState, GradualTable, MachineChange, PeerStore, Replacement, StoredState } from "../store.ts";

@@ -1,7 +1,7 @@
 import { Supervisor } from "../../actors/app/supervisor.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { type CommandObserver, observeCommands } from "../../cluster/client/command-observer.ts";
-import { kindOfModule } from "../../machine/kinds.ts";
+import { kindOfModule } from "../../machine/release/kinds.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { destroyDisk } from "./destroy-disk.ts";
 import type { ActiveFaults, Setup } from "./frame.ts";

@@ -1,7 +1,7 @@
 import { equalBytes } from "../../base/bytes/bytes.ts";
 import type { AppliedEntry, TracedOutcome } from "../../cluster/monitoring/trace.ts";
 import type { Applied } from "../../machine/apply.ts";
-import { decode } from "../../machine/codec.ts";
+import { decode } from "../../machine/codec/codec.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { compareOutcomes, describeOutcome, type Mismatch } from "./difference.ts";
 import { inspectShort } from "./inspect-short.ts";

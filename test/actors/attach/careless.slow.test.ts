@@ -7,7 +7,7 @@ import { survey } from "../../../src/actors/attach/survey.ts";
 import type { ChannelRequest } from "../../../src/cluster/client/protocol.ts";
 import { packQueries } from "../../../src/cluster/replica/queries.ts";
 import { KvClient } from "../../../src/kv.ts";
-import { encodeRange } from "../../../src/machine/codec.ts";
+import { encodeRange } from "../../../src/machine/codec/codec.ts";
 import { connectSocket } from "../../../src/storage/lock/liveness-socket.ts";
 import { newDirectory, share } from "./shared.ts";
 

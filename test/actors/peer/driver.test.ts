@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { decodeResults, pack } from "../../../src/machine/codec.ts";
-import { beginStep } from "../../../src/machine/command-clock.ts";
+import { beginStep } from "../../../src/machine/clock/command-clock.ts";
+import { decodeResults, pack } from "../../../src/machine/codec/codec.ts";
 import { Sessions } from "../../../src/machine/sessions.ts";
 import { joinContent } from "../../../src/machine/snapshot-content.ts";
 import type { StateMachine } from "../../../src/machine/state-machine.ts";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { DriverOptions } from "../../../src/actors/peer/driver.ts";
 import type { Evidence } from "../../../src/cluster/deploy/replay/evidence-file.ts";
 import type { SupervisorOptions } from "../../../src/index.ts";
-import { withCode } from "../../../src/machine/code-hash.ts";
+import { withCode } from "../../../src/machine/release/code-hash.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
 import { kill } from "../../machine/fixtures/releases.ts";
 import { allUp, PATIENT, Recorder, startCluster, temporaryFolder } from "../fixtures/cluster.ts";

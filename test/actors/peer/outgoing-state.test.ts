@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { StateChunks } from "../../../src/actors/peer/state-chunks.ts";
 import { DurableState } from "../../../src/cluster/replica/durable-state.ts";
-import { pack } from "../../../src/machine/codec.ts";
+import { pack } from "../../../src/machine/codec/codec.ts";
 import { contentOf, type OnDiskState } from "../../../src/machine/durable-content.ts";
 import type { DurableStateMachine, StateReader, StateWriter } from "../../../src/machine/state-machine.ts";
 import type { Message } from "../../../src/raft/message.ts";

@@ -17,7 +17,7 @@ import { createWriteCounters } from "../../../src/cluster/kv/map/write-counters.
 import type { Settings } from "../../../src/cluster/options/settings.ts";
 import { createMachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
 import { spawnThread } from "../../../src/cluster/threads/thread.ts";
-import { pack } from "../../../src/machine/codec.ts";
+import { pack } from "../../../src/machine/codec/codec.ts";
 import { EntryKind, packEntries } from "../../../src/raft/entry.ts";
 import { createFence, Fence } from "../../../src/storage/lock/fence.ts";
 

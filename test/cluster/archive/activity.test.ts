@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type ArchiveOptions, open } from "../../../src/index.ts";
-import { encode } from "../../../src/machine/codec.ts";
+import { encode } from "../../../src/machine/codec/codec.ts";
 import { ADD_ACTIVITY, expendableIn } from "../../../src/machine/expendable.ts";
 import { packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";
 import { EntryKind, EntryReader, packEntries, parseBatch } from "../../../src/raft/entry.ts";

@@ -2,7 +2,7 @@ import { createReadStream, existsSync, mkdirSync } from "node:fs";
 import { expect, test } from "vitest";
 import { fillDirectory, restoreInto } from "../../../src/cluster/backup/make-cluster.ts";
 import { backup, open, restore } from "../../../src/index.ts";
-import { pack } from "../../../src/machine/codec.ts";
+import { pack } from "../../../src/machine/codec/codec.ts";
 import { OBJECT_VERSIONS } from "../../../src/machine/offers.ts";
 import { EntryKind, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import { readObjects } from "../../../src/services/object/data/stored-objects.ts";

@@ -6,7 +6,7 @@ import { AppEnd } from "../../../src/cluster/client/channel-ends.ts";
 import { LaterWrites } from "../../../src/cluster/client/later-writes.ts";
 import { CLIENT_CLOCK } from "../../../src/cluster/client/proposer.ts";
 import type { ChannelReply, ChannelRequest } from "../../../src/cluster/client/protocol.ts";
-import { encodeResults, pack } from "../../../src/machine/codec.ts";
+import { encodeResults, pack } from "../../../src/machine/codec/codec.ts";
 import { stampBatch, wholeOf } from "../../../src/raft/entry.ts";
 
 /** Returns a channel, the peer's end of it, and a list of what the channel reported to its owner. */

@@ -3,7 +3,7 @@ import { RaftError } from "../../../src/base/errors/errors.ts";
 import { Client } from "../../../src/cluster/client/client.ts";
 import type { ClientFaults } from "../../../src/cluster/client/injected-faults.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
-import { decode, encodeResults } from "../../../src/machine/codec.ts";
+import { decode, encodeResults } from "../../../src/machine/codec/codec.ts";
 import { SESSION_HEADER_BYTES } from "../../../src/machine/sessions.ts";
 import { forEachEntry, parseBatch } from "../../../src/raft/entry.ts";
 import { nextIteration } from "../../../src/timers.ts";

@@ -9,7 +9,7 @@ import { Client } from "../../../src/cluster/client/client.ts";
 import { CALL_OVERHEAD_BYTES } from "../../../src/cluster/client/pending-calls.ts";
 import { CLIENT_CLOCK, type Proposer } from "../../../src/cluster/client/proposer.ts";
 import type { ChannelReply, ChannelRequest, Consistency } from "../../../src/cluster/client/protocol.ts";
-import { decode, encodeResults, pack } from "../../../src/machine/codec.ts";
+import { decode, encodeResults, pack } from "../../../src/machine/codec/codec.ts";
 import { SESSION_HEADER_BYTES } from "../../../src/machine/sessions.ts";
 import { type ByteRange, forEachEntry, parseBatch, wholeOf } from "../../../src/raft/entry.ts";
 import { performance } from "../../../src/timers.ts";

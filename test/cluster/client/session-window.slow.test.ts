@@ -9,7 +9,7 @@ import { Client } from "../../../src/cluster/client/client.ts";
 import { DeadlineTimer } from "../../../src/cluster/client/deadline-timer.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
 import { Restarts } from "../../../src/cluster/client/restarts.ts";
-import { decode, encodeResults } from "../../../src/machine/codec.ts";
+import { decode, encodeResults } from "../../../src/machine/codec/codec.ts";
 import { MAX_RESULTS, readSessionHeader, Sessions } from "../../../src/machine/sessions.ts";
 import { forEachEntry, parseBatch, wholeOf } from "../../../src/raft/entry.ts";
 import { EventQueue } from "../../../src/tools/testing/simulator/event-queue.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { admitKinds } from "../../../src/cluster/deploy/kind-check.ts";
-import type { StateMachineKind } from "../../../src/machine/kinds.ts";
 import { OBJECT_VERSIONS } from "../../../src/machine/offers.ts";
+import type { StateMachineKind } from "../../../src/machine/release/kinds.ts";
 import { MemoryDisk, MemoryStore } from "../../../src/storage/memory.ts";
 import { CLIENT, onePeer, propose } from "../../actors/fixtures/one-peer.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { checkNames } from "../../../src/cluster/deploy/name-check.ts";
 import type { StoredVersions } from "../../../src/cluster/deploy/version-check.ts";
-import { namesOf, withNames } from "../../../src/machine/names.ts";
-import { declarationOf } from "../../../src/machine/versions.ts";
+import { namesOf, withNames } from "../../../src/machine/release/names.ts";
+import { declarationOf } from "../../../src/machine/release/versions.ts";
 
 const machineOf = (name: string, path: string) =>
   withNames({ durable: true, apply() {}, query() {} } as const, { name }, `file:///${path}`);

@@ -3,11 +3,11 @@ import { observeCommands } from "../../../src/actors/peer/command-observers.ts";
 import type { Evidence } from "../../../src/cluster/deploy/replay/evidence-file.ts";
 import { ReplayCheck } from "../../../src/cluster/deploy/replay/replay-check.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
-import { pack } from "../../../src/machine/codec.ts";
-import { drawSecret } from "../../../src/machine/secret.ts";
+import { pack } from "../../../src/machine/codec/codec.ts";
+import { drawSecret } from "../../../src/machine/release/secret.ts";
+import { declarationOf, formatVersionMark } from "../../../src/machine/release/versions.ts";
 import { packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";
 import type { StateMachine } from "../../../src/machine/state-machine.ts";
-import { declarationOf, formatVersionMark } from "../../../src/machine/versions.ts";
 import { type Batch, EntryKind, EntryReader, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 
 const entry = (firstIndex: number, data: Uint8Array, kind: EntryKind = EntryKind.command, term = 1) =>

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { DurableState } from "../../../src/cluster/replica/durable-state.ts";
-import { decodeResults, pack, packTransient } from "../../../src/machine/codec.ts";
-import { Decoder } from "../../../src/machine/decoder.ts";
+import { decodeResults, pack, packTransient } from "../../../src/machine/codec/codec.ts";
+import { Decoder } from "../../../src/machine/codec/decoder.ts";
+import { joinRows } from "../../../src/machine/codec/rows.ts";
 import { contentOf } from "../../../src/machine/durable-content.ts";
-import { joinRows } from "../../../src/machine/rows.ts";
 import { Sessions } from "../../../src/machine/sessions.ts";
 import { joinContent } from "../../../src/machine/snapshot-content.ts";
 import type {

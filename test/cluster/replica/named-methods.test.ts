@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { createMachineCalls, describeCall, MachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
-import { pack } from "../../../src/machine/codec.ts";
+import { pack } from "../../../src/machine/codec/codec.ts";
 import type { AnyStateMachine } from "../../../src/machine/state-machine.ts";
 import { EntryKind, EntryReader, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 import { replicaOf } from "../../../src/services/hosts/machine-replica.ts";

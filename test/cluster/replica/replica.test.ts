@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
 import { Replica } from "../../../src/cluster/replica/replica.ts";
-import { decodeResults, encodeResults, pack } from "../../../src/machine/codec.ts";
-import { Encoded } from "../../../src/machine/encoder.ts";
-import { joinRows } from "../../../src/machine/rows.ts";
+import { decodeResults, encodeResults, pack } from "../../../src/machine/codec/codec.ts";
+import { Encoded } from "../../../src/machine/codec/encoder.ts";
+import { joinRows } from "../../../src/machine/codec/rows.ts";
 import { MAX_RESULTS, packOpenSession, packSessionCommand } from "../../../src/machine/sessions.ts";
 import { EntryKind, EntryReader, packEntries, stampBatch } from "../../../src/raft/entry.ts";
 

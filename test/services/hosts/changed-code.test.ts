@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { beforeEach, expect, it } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
-import { withCode } from "../../../src/machine/code-hash.ts";
+import { withCode } from "../../../src/machine/release/code-hash.ts";
 import { RetryingClient } from "../../../src/services/hosts/connection/etcd.ts";
 import { Layout } from "../../../src/services/hosts/layout.ts";
 import { copyPrefix } from "../../../src/services/hosts/moving/live-backup.ts";

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from "vitest";
-import { commandWord, type FormerCluster, runAt, seedCommands } from "../../../src/machine/command-clock.ts";
+import { commandWord, type FormerCluster, runAt, seedCommands } from "../../../src/machine/clock/command-clock.ts";
 import { constructorSeedOf, formerOfHosts, newPast, pastOf } from "../../../src/services/hosts/constructor-seed.ts";
 import { type BackupHeader, INITIAL_STATE } from "../../../src/storage/backup/backup-format.ts";
 

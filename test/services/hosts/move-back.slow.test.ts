@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { Engine } from "../../../src/cluster/client/engine.ts";
 import { replicate } from "../../../src/index.ts";
-import { pack } from "../../../src/machine/codec.ts";
+import { pack } from "../../../src/machine/codec/codec.ts";
 import { packSessionCommand } from "../../../src/machine/sessions.ts";
 import { EntryKind, packEntries } from "../../../src/raft/entry.ts";
 import { type Etcd, startEtcd } from "../../../src/services/etcd/index.ts";

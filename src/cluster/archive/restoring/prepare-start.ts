@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { formatBytes } from "../../../base/quantities.ts";
 import { withTimeout } from "../../../base/time/with-timeout.ts";
-import type { StateMachineKind } from "../../../machine/kinds.ts";
+import type { StateMachineKind } from "../../../machine/release/kinds.ts";
 import type { BackupHeader } from "../../../storage/backup/backup-format.ts";
 import { performance } from "../../../timers.ts";
 import { findIdentity, IDENTITY_FILE } from "../../directory/identity-file.ts";

@@ -1,8 +1,8 @@
 import { type ErrorData, errorData } from "../../../base/errors/error-data.ts";
-import type { Kinds } from "../../../machine/kind-rules.ts";
-import { loadedKinds } from "../../../machine/kinds.ts";
-import { type MachineSpec, mayLoadOnRetry } from "../../../machine/load.ts";
-import { type Declaration, declarationOf } from "../../../machine/versions.ts";
+import { type MachineSpec, mayLoadOnRetry } from "../../../machine/loading/load.ts";
+import type { Kinds } from "../../../machine/release/kind-rules.ts";
+import { loadedKinds } from "../../../machine/release/kinds.ts";
+import { type Declaration, declarationOf } from "../../../machine/release/versions.ts";
 import { loadMachine } from "../../replica/load-machine.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { admit } from "../admit.ts";

@@ -3,7 +3,7 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { type OptionNames, strictOptions } from "../../../base/options/option-names.ts";
-import { isWellFormed } from "../../../machine/well-formed.ts";
+import { isWellFormed } from "../../../machine/codec/well-formed.ts";
 import {
   type KeyValueCommand,
   type KeyValueQuery,

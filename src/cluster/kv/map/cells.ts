@@ -1,4 +1,4 @@
-import { isFirstEdition } from "../../../machine/edition.ts";
+import { isFirstEdition } from "../../../machine/release/edition.ts";
 import type { KeyValueEntry } from "./key-value-types.ts";
 
 /**

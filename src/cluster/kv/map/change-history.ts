@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { firstPassing } from "../../../base/binary-search.ts";
-import { packTransient } from "../../../machine/codec.ts";
+import { packTransient } from "../../../machine/codec/codec.ts";
 import { rowAt } from "./key-value-row.ts";
 import type { KeyValueChange, KeyValueChanges } from "./key-value-types.ts";
 import { Chunk } from "./row-arena.ts";

@@ -1,8 +1,8 @@
 import { ownModule } from "../../../home.ts";
 import { blindDelete, getStored, putDecoded, type StoredValue } from "../../../machine/built-in-writer.ts";
-import { noteBuiltIn, noteMapClass } from "../../../machine/kinds.ts";
-import { endOfValue, uintAt } from "../../../machine/msgpack.ts";
+import { endOfValue, uintAt } from "../../../machine/codec/msgpack.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
+import { noteBuiltIn, noteMapClass } from "../../../machine/release/kinds.ts";
 import type { DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { type Cell, type Cells, type Deadline, entryWith, type WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";

@@ -1,5 +1,5 @@
-import { endOfDecodable } from "../../../machine/msgpack.ts";
-import type { Source } from "../../../machine/source.ts";
+import { endOfDecodable } from "../../../machine/codec/msgpack.ts";
+import type { Source } from "../../../machine/codec/source.ts";
 import { hashOfText } from "./key-hash.ts";
 
 /** The offsets of a put's key and value in the bytes of its encoded command. */

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
-import { decodeWithin, packTransient } from "../../../machine/codec.ts";
-import { endOfPlain, textHead, textLength, uintAt } from "../../../machine/msgpack.ts";
+import { decodeWithin, packTransient } from "../../../machine/codec/codec.ts";
+import { endOfPlain, textHead, textLength, uintAt } from "../../../machine/codec/msgpack.ts";
 import type { Cell } from "./cells.ts";
 import { hashOf, hashOfText } from "./key-hash.ts";
 import type { KeyValueEntry } from "./key-value-types.ts";

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { isEqual } from "../../../base/is-equal.ts";
-import { decodeWithin, packTransient } from "../../../machine/codec.ts";
-import { isFirstEdition, isSinceThirdEdition } from "../../../machine/edition.ts";
+import { decodeWithin, packTransient } from "../../../machine/codec/codec.ts";
+import { joinRows, type RowPlace } from "../../../machine/codec/rows.ts";
+import { isFirstEdition, isSinceThirdEdition } from "../../../machine/release/edition.ts";
 import { replicaLocal } from "../../../machine/replica-local.ts";
-import { joinRows, type RowPlace } from "../../../machine/rows.ts";
 import { type Cell, type Cells, entryWith, removeCell, type WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
 import { type Expiring, LiveCells, REMOVED_BY_COMMAND, REMOVED_BY_SWEEP, removeDue, visibleCells } from "./expiry.ts";

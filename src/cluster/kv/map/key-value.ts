@@ -1,10 +1,10 @@
 import { strictOptions } from "../../../base/options/option-names.ts";
-import { runningEntry } from "../../../machine/command-clock.ts";
-import { isFirstEdition } from "../../../machine/edition.ts";
-import { noteBuiltIn, noteMapClass } from "../../../machine/kinds.ts";
+import { runningEntry } from "../../../machine/clock/command-clock.ts";
+import { RowFinder } from "../../../machine/codec/rows.ts";
+import { Source } from "../../../machine/codec/source.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
-import { RowFinder } from "../../../machine/rows.ts";
-import { Source } from "../../../machine/source.ts";
+import { isFirstEdition } from "../../../machine/release/edition.ts";
+import { noteBuiltIn, noteMapClass } from "../../../machine/release/kinds.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../../machine/state-machine.ts";
 import { wallNow } from "../../../timers.ts";
 import { ChangeHistory } from "./change-history.ts";

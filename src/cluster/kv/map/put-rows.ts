@@ -1,5 +1,5 @@
-import { uintBytes, uintIn, writeUintBefore } from "../../../machine/msgpack.ts";
-import type { Source } from "../../../machine/source.ts";
+import { uintBytes, uintIn, writeUintBefore } from "../../../machine/codec/msgpack.ts";
+import type { Source } from "../../../machine/codec/source.ts";
 import type { EncodedPut } from "./encoded-put.ts";
 import { ROW } from "./key-value-row.ts";
 import type { Chunk } from "./row-arena.ts";

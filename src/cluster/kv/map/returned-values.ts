@@ -1,6 +1,6 @@
 import { types } from "node:util";
 
-// These numbers decide whether a logged transaction fails, so a change needs a new edition; see machine/edition.ts.
+// These numbers decide whether a logged transaction fails, so a change needs a new edition; see machine/release/edition.ts.
 const MAX_BYTES = 16 << 20;
 const ITEM_BYTES = 8;
 /** A small object takes far more memory than its encoding. */

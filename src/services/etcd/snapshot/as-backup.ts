@@ -3,7 +3,7 @@ import type { Stats } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
 import { equalBytes } from "../../../base/bytes/bytes.ts";
 import { snapshotOf } from "../../../cluster/replica/durable-state.ts";
-import { pack } from "../../../machine/codec.ts";
+import { pack } from "../../../machine/codec/codec.ts";
 import type { StateRecord } from "../../../machine/offers.ts";
 import { joinContent } from "../../../machine/snapshot-content.ts";
 import type { BackupHeader } from "../../../storage/backup/backup-format.ts";

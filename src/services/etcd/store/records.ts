@@ -1,4 +1,4 @@
-import { reportProgress } from "../../../machine/command-clock.ts";
+import { reportProgress } from "../../../machine/clock/command-clock.ts";
 import type { StateReader } from "../../../machine/state-machine.ts";
 import { KeyIndex } from "./key-index.ts";
 import { ordered, recordsFrom } from "./versions.ts";

@@ -1,4 +1,4 @@
-import { reportProgress } from "../../../machine/command-clock.ts";
+import { reportProgress } from "../../../machine/clock/command-clock.ts";
 
 /** Work that yields wherever a query may be suspended, so that the peer can interleave other work. */
 export type Steps<Result> = Generator<void, Result, void>;

@@ -1,4 +1,4 @@
-import { reportProgress } from "../../../machine/command-clock.ts";
+import { reportProgress } from "../../../machine/clock/command-clock.ts";
 import type { StateWriter } from "../../../machine/state-machine.ts";
 import { encode } from "../proto/protobuf.ts";
 import type { Position, Version } from "./key-history.ts";

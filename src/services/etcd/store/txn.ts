@@ -1,5 +1,5 @@
 import { compareBytes } from "../../../base/bytes/bytes.ts";
-import { reportProgress } from "../../../machine/command-clock.ts";
+import { reportProgress } from "../../../machine/clock/command-clock.ts";
 import { refusal } from "../errors.ts";
 import type { Fields, Message } from "../proto/messages.ts";
 import type { Version } from "./key-history.ts";

@@ -5,19 +5,19 @@ import type { Release } from "../../../cluster/deploy/release.ts";
 import type { StoredVersions } from "../../../cluster/deploy/version-check.ts";
 import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
 import { withAdvice } from "../../../cluster/directory/advice.ts";
-import { drawSecret } from "../../../machine/secret.ts";
+import { drawSecret } from "../../../machine/release/secret.ts";
 import {
   type Declaration,
   formatVersionMark,
   lastCommandIn,
   markIn,
   VersionScanner,
-} from "../../../machine/versions.ts";
+} from "../../../machine/release/versions.ts";
 import { type Batch, EntryKind, packEntries } from "../../../raft/entry.ts";
 import type { Guard, Manifest } from "../layout.ts";
 
 /*
- * The versions of a user's state machine in the log of a prefix; see machine/versions.ts.
+ * The versions of a user's state machine in the log of a prefix; see machine/release/versions.ts.
  *
  * A host puts a version mark before its commands, in the same put, unless the mark in force has its version and
  * its hash. Earlier builds have stored logs without marks, and manifests without the version in force. The commands

@@ -1,6 +1,6 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
-import { markIn, markInForce } from "../../../machine/versions.ts";
+import { markIn, markInForce } from "../../../machine/release/versions.ts";
 import type { Batch } from "../../../raft/entry.ts";
 import { type BackupEncoder, type BackupHeader, INITIAL_STATE } from "../../../storage/backup/backup-format.ts";
 import { wallNow } from "../../../timers.ts";

@@ -3,7 +3,7 @@ import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { strictOptions } from "../../../base/options/option-names.ts";
 import { integerIn, oneOf, optionType } from "../../../base/options/option-types.ts";
 import { parseTime } from "../../../base/time/parse-time.ts";
-import { isWellFormed } from "../../../machine/well-formed.ts";
+import { isWellFormed } from "../../../machine/codec/well-formed.ts";
 import { errorGroupOf } from "../common/error-group.ts";
 import { CLASS_NAME, checkName, MAX_ID_BYTES, MAX_KEY_BYTES, MAX_NAME_BYTES } from "../common/limits.ts";
 import { classIn, SINGLETON } from "../common/object-names.ts";

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { exceedsBytes } from "../../../base/bytes/bytes.ts";
-import { isWellFormed } from "../../../machine/well-formed.ts";
+import { isWellFormed } from "../../../machine/codec/well-formed.ts";
 import { MAX_ELEMENTS, MAX_INDEX_KEY_BYTES } from "../common/limits.ts";
 import type { IndexDefinition } from "./index-definition.ts";
 

@@ -3,7 +3,7 @@ import { exceedsBytes } from "../../../base/bytes/bytes.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { integerIn } from "../../../base/options/option-types.ts";
-import { isWellFormed } from "../../../machine/well-formed.ts";
+import { isWellFormed } from "../../../machine/codec/well-formed.ts";
 
 // The stated limits of objects. Together, a class name, an id and a timer's key fit into a key of the store.
 

@@ -3,7 +3,7 @@ import { errorTagOf } from "../../../base/errors/error-data.ts";
 import { InvariantError, invariant } from "../../../base/errors/errors.ts";
 import { DurableState } from "../../../cluster/replica/durable-state.ts";
 import { Replica } from "../../../cluster/replica/replica.ts";
-import { pack } from "../../../machine/codec.ts";
+import { pack } from "../../../machine/codec/codec.ts";
 import { stateRecords } from "../../../machine/durable-content.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { EntryReader } from "../../../raft/entry.ts";

@@ -1,7 +1,7 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { messageOf } from "../../../base/errors/thrown.ts";
 import { Classes } from "../../../encoding/values/classes.ts";
-import { importDefault, importDefaultClass } from "../../../machine/load.ts";
+import { importDefault, importDefaultClass } from "../../../machine/loading/load.ts";
 import { type Catalog, readCatalog } from "../classes/catalog.ts";
 import type { Description } from "../classes/description.ts";
 import type { SentDescriptions } from "./thread-protocol.ts";

@@ -1,7 +1,7 @@
 import { NODE_CLOCK } from "../../../base/time/clock.ts";
 import { logWarning } from "../../../cluster/monitoring/logger.ts";
 import type { ParsedOptions } from "../../../cluster/options/supervisor-options.ts";
-import { withSource } from "../../../machine/typescript.ts";
+import { withSource } from "../../../machine/loading/typescript.ts";
 import { describe, readCatalog } from "../classes/catalog.ts";
 import type { Description } from "../classes/description.ts";
 import { describeModule } from "./class-module.ts";

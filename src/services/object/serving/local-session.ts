@@ -4,7 +4,7 @@ import type { Proposed, QueryOptions } from "../../../cluster/client/call-option
 import { machineThrew } from "../../../cluster/client/machine-threw.ts";
 import { parseOptions } from "../../../cluster/options/supervisor-options.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../machine/apply.ts";
-import { decode, decodeResults, encode, encodeResults } from "../../../machine/codec.ts";
+import { decode, decodeResults, encode, encodeResults } from "../../../machine/codec/codec.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
 
 /**

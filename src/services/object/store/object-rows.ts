@@ -1,7 +1,7 @@
 import { blindDelete, putText } from "../../../machine/built-in-writer.ts";
-import { beginStep } from "../../../machine/command-clock.ts";
+import { beginStep } from "../../../machine/clock/command-clock.ts";
+import { isWellFormed } from "../../../machine/codec/well-formed.ts";
 import type { StateReader, StateWriter } from "../../../machine/state-machine.ts";
-import { isWellFormed } from "../../../machine/well-formed.ts";
 import { forEachLine, type Lines, lineOf, REMOVED, WHOLE_KEY } from "../state/lines.ts";
 import { ROOT_KEY } from "../state/rows.ts";
 import { ROW_PREFIX, rowPrefix } from "./keys.ts";

@@ -11,7 +11,7 @@ import {
   PUT_TEXT,
   putText,
 } from "../../../machine/built-in-writer.ts";
-import { pack } from "../../../machine/codec.ts";
+import { pack } from "../../../machine/codec/codec.ts";
 import type { StateRange, StateReader, StateWriter } from "../../../machine/state-machine.ts";
 
 import type { Version } from "./protocol.ts";

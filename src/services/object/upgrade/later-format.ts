@@ -1,6 +1,6 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { unlessThrown } from "../../../base/errors/thrown.ts";
-import { decodeWithin } from "../../../machine/codec.ts";
+import { decodeWithin } from "../../../machine/codec/codec.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../../machine/sessions.ts";
 import { type Batch, EntryKind, EntryReader } from "../../../raft/entry.ts";

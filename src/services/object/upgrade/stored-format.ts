@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { equalBytes } from "../../../base/bytes/bytes.ts";
 import type { Identity } from "../../../cluster/directory/identity.ts";
-import { decodeWithin, pack } from "../../../machine/codec.ts";
+import { decodeWithin, pack } from "../../../machine/codec/codec.ts";
 import { OBJECT_VERSIONS } from "../../../machine/offers.ts";
 import { SESSION_HEADER_BYTES } from "../../../machine/sessions.ts";
 import { EntryKind } from "../../../raft/entry.ts";

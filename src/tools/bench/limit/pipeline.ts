@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { wake } from "../../../actors/transport/wakeup.ts";
 import { type Port, runTask } from "../../../cluster/threads/task.ts";
-import { encode } from "../../../machine/codec.ts";
+import { encode } from "../../../machine/codec/codec.ts";
 import { EntryKind, packEntries } from "../../../raft/entry.ts";
 import { delay, performance } from "../../../timers.ts";
 import type { RunContext } from "../harness/bench.ts";

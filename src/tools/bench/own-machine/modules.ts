@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
-import { importDefault, importDefaultClass } from "../../../machine/load.ts";
+import { importDefault, importDefaultClass } from "../../../machine/loading/load.ts";
 import { isWorkload, type Workload } from "../../testing/simulator/workload.ts";
 import type { Parser } from "../../text/parsers.ts";
 import { UsageError } from "../../text/usage-error.ts";

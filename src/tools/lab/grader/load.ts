@@ -1,6 +1,6 @@
 import Module, { createRequire, type ResolveFnOutput, type ResolveHookContext } from "node:module";
 import { isObject } from "../../../base/is-object.ts";
-import { withLoader } from "../../../machine/typescript.ts";
+import { withLoader } from "../../../machine/loading/typescript.ts";
 import type { SolutionClass } from "../../testing/lab-solution.ts";
 import type { SolutionFile } from "./failure.ts";
 import type { ServiceClasses } from "./kv/servers.ts";

@@ -1,5 +1,5 @@
 import { inspect } from "node:util";
-import { decode, pack } from "../../../machine/codec.ts";
+import { decode, pack } from "../../../machine/codec/codec.ts";
 import type { StateMachine } from "../../../machine/state-machine.ts";
 
 /** A command of a {@link CounterMachine}. */

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { isEqual } from "../../../base/is-equal.ts";
-import { decode, pack } from "../../../machine/codec.ts";
-import { joinRows, readRows } from "../../../machine/rows.ts";
+import { decode, pack } from "../../../machine/codec/codec.ts";
+import { joinRows, readRows } from "../../../machine/codec/rows.ts";
 import type { ApplyContext, StateMachine } from "../../../machine/state-machine.ts";
 
 /** A command with its index in the log. */

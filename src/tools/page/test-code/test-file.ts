@@ -1,6 +1,6 @@
 import { type ParsedOptions, parseOptions } from "../../../cluster/options/supervisor-options.ts";
 import { isSource } from "../../../home.ts";
-import { kindOfModule } from "../../../machine/kinds.ts";
+import { kindOfModule } from "../../../machine/release/kinds.ts";
 import { literalOf } from "./literal.ts";
 import type { Mark, Observation } from "./steps.ts";
 import { TestBody } from "./test-body.ts";

@@ -1,8 +1,8 @@
-import { type Readings, SourceProxies } from "../../../machine/sources.ts";
+import { type Readings, SourceProxies } from "../../../machine/clock/sources.ts";
 import { BEGIN_MS } from "../simulator/sim-clock.ts";
 import { currentHost, type Host, hosts } from "./host.ts";
 
-export { COMMAND_READINGS } from "../../../machine/replace-clocks.ts";
+export { COMMAND_READINGS } from "../../../machine/clock/replace-clocks.ts";
 
 const HOST_READINGS: Readings = {
   wall() {

@@ -2,7 +2,7 @@ import timers, * as timerImports from "node:timers";
 import promises, * as promiseImports from "node:timers/promises";
 import { format } from "node:util";
 import { NODE_CLOCK } from "../../../base/time/clock.ts";
-import { refuseTimer } from "../../../machine/command-refusals.ts";
+import { refuseTimer } from "../../../machine/clock/command-refusals.ts";
 import { clearTimeout, MAX_TIMER_MS, setTimeout } from "../../../timers.ts";
 import { currentHost, type Host } from "./host.ts";
 import { type AnyFunction, intercept, replace } from "./replace.ts";

@@ -3,7 +3,7 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { intendedName } from "../../../base/options/misspelling.ts";
 import { durableKeyValueMap } from "../../../cluster/kv/map/durable-key-value.ts";
-import type { MachineSpec } from "../../../machine/load.ts";
+import type { MachineSpec } from "../../../machine/loading/load.ts";
 import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";
 import { isWorkload, type Workload } from "./workload.ts";
 

@@ -1,4 +1,4 @@
-import { withReadings } from "../../../machine/replace-clocks.ts";
+import { withReadings } from "../../../machine/clock/replace-clocks.ts";
 import { callerFile } from "./caller-file.ts";
 import { Pulse } from "./pulse.ts";
 

@@ -5,8 +5,8 @@ import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/t
 import type { RaftError } from "../../../base/errors/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
-import { secretOfSeed } from "../../../machine/secret.ts";
-import { versionNumber } from "../../../machine/version-number.ts";
+import { secretOfSeed } from "../../../machine/release/secret.ts";
+import { versionNumber } from "../../../machine/release/version-number.ts";
 import type { Role } from "../../../raft/state.ts";
 import type { PeerStore } from "../../../storage/store.ts";
 import type { Checker } from "./checks/checker.ts";

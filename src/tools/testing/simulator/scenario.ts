@@ -1,6 +1,6 @@
 import DurableKeyValueMap from "../../../cluster/kv/map/durable-key-value.ts";
-import { decode, pack } from "../../../machine/codec.ts";
-import type { Kinds } from "../../../machine/kind-rules.ts";
+import { decode, pack } from "../../../machine/codec/codec.ts";
+import type { Kinds } from "../../../machine/release/kind-rules.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Operation } from "../history.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";

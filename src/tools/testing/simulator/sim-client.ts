@@ -3,7 +3,7 @@ import { headlineOf } from "../../../base/errors/thrown.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import type { Session } from "../../../cluster/client/session.ts";
 import { packQueries } from "../../../cluster/replica/queries.ts";
-import { pack } from "../../../machine/codec.ts";
+import { pack } from "../../../machine/codec/codec.ts";
 import { EntryKind, packEntries, wholeOf } from "../../../raft/entry.ts";
 import type { Completion, History } from "../history.ts";
 import { countCall, noCalls } from "./call-counts.ts";

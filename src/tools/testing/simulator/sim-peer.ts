@@ -6,7 +6,7 @@ import { errorTagOf } from "../../../base/errors/error-data.ts";
 import { InvariantError, RaftError } from "../../../base/errors/errors.ts";
 import type { ChannelReply } from "../../../cluster/client/protocol.ts";
 import { isPlainMap } from "../../../cluster/replica/load-machine.ts";
-import { withCode } from "../../../machine/code-hash.ts";
+import { withCode } from "../../../machine/release/code-hash.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Role } from "../../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../../storage/memory.ts";

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { asFrozen, isFrozenView } from "../../../machine/frozen-view.ts";
-import { isDurable } from "../../../machine/load.ts";
+import { isDurable } from "../../../machine/loading/load.ts";
 import {
   acceptsEncoded,
   type EncodedMachine,

@@ -1,7 +1,7 @@
-import { isDurable } from "../../../machine/load.ts";
+import { isDurable } from "../../../machine/loading/load.ts";
+import { declarationOf } from "../../../machine/release/versions.ts";
 import { storesState } from "../../../machine/state-field/stores-state.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
-import { declarationOf } from "../../../machine/versions.ts";
 import type { SimulatedDeploy } from "./deploy/check.ts";
 import type { SimulatedObject } from "./objects/load.ts";
 import type { SimulatedMachine } from "./scenario.ts";

@@ -1,4 +1,4 @@
-import { withReadings } from "../../../machine/replace-clocks.ts";
+import { withReadings } from "../../../machine/clock/replace-clocks.ts";
 
 /**
  * Runs the code of a workload or a model while `Date` shows `time`, in milliseconds since 1970. `Math.random` and

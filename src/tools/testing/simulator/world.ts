@@ -4,7 +4,7 @@ import { crc32 } from "../../../base/bytes/crc32.ts";
 import { invariant } from "../../../base/errors/errors.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import type { TraceStep } from "../../../cluster/monitoring/trace.ts";
-import { secretOfSeed } from "../../../machine/secret.ts";
+import { secretOfSeed } from "../../../machine/release/secret.ts";
 import { membersOf } from "../../../raft/configurations.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { majority } from "../../../raft/quorum.ts";

@@ -1,5 +1,5 @@
-import { codeOf, withCode } from "../../../machine/code-hash.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
+import { codeOf, withCode } from "../../../machine/release/code-hash.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 
 /** Gives a wrapper what a replica reads from the wrapped machine to tell which commands it may apply, and how to mark its own. */

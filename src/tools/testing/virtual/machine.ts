@@ -1,11 +1,11 @@
 import { isObject } from "../../../base/is-object.ts";
 import { KeyValueMap } from "../../../cluster/kv/map/key-value.ts";
 import { parseOptions } from "../../../cluster/options/supervisor-options.ts";
-import { codeOf, hashOfCode, sourceOfClass, withCode } from "../../../machine/code-hash.ts";
-import type { Kinds } from "../../../machine/kind-rules.ts";
-import { kindOfMapClass, kindOfModule } from "../../../machine/kinds.ts";
-import { factoryOf, importWithCode, isDurable, type MachineSpec } from "../../../machine/load.ts";
+import { factoryOf, importWithCode, isDurable, type MachineSpec } from "../../../machine/loading/load.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
+import { codeOf, hashOfCode, sourceOfClass, withCode } from "../../../machine/release/code-hash.ts";
+import type { Kinds } from "../../../machine/release/kind-rules.ts";
+import { kindOfMapClass, kindOfModule } from "../../../machine/release/kinds.ts";
 import type { AnyStateMachine, StateMachineClass } from "../../../machine/state-machine.ts";
 import { withVirtualDate } from "../globals/readings.ts";
 

@@ -33,10 +33,10 @@ import { PeerFailures, type StallCause } from "../../../cluster/client/stall-cau
 import { type EventData, eventOf } from "../../../cluster/monitoring/cluster-event.ts";
 import { LagTracker } from "../../../cluster/monitoring/lag-tracker.ts";
 import type { AppliedEntry, TraceStep } from "../../../cluster/monitoring/trace.ts";
-import { seedCommands, setCommandSecret, setCommandSeed } from "../../../machine/command-clock.ts";
-import { hasMap, kindsCreatedBy } from "../../../machine/kinds.ts";
-import type { MachineSpec } from "../../../machine/load.ts";
-import { secretOfSeed } from "../../../machine/secret.ts";
+import { seedCommands, setCommandSecret, setCommandSeed } from "../../../machine/clock/command-clock.ts";
+import type { MachineSpec } from "../../../machine/loading/load.ts";
+import { hasMap, kindsCreatedBy } from "../../../machine/release/kinds.ts";
+import { secretOfSeed } from "../../../machine/release/secret.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { COMMAND_READINGS, withReadings } from "../globals/readings.ts";

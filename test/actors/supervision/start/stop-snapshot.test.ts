@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { Intake } from "../../../../src/actors/shared/intake.ts";
 import { stopStallMs } from "../../../../src/actors/supervision/start/stop-snapshot.ts";
 import { type StopFacts, takesStopSnapshot } from "../../../../src/cluster/deploy/stop-rules.ts";
-import { pack } from "../../../../src/machine/codec.ts";
+import { pack } from "../../../../src/machine/codec/codec.ts";
+import { hasCommand } from "../../../../src/machine/release/versions.ts";
 import { packOpenSession } from "../../../../src/machine/sessions.ts";
-import { hasCommand } from "../../../../src/machine/versions.ts";
 import { EntryKind, packEntries } from "../../../../src/raft/entry.ts";
 
 const USUAL = { snapshotEvery: 10, isTemporary: false, isDemanded: false, hasOwnCommands: true, wasEmpty: false };

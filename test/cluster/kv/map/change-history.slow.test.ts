@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { ChangeHistory } from "../../../../src/cluster/kv/map/change-history.ts";
 import { packRow } from "../../../../src/cluster/kv/map/key-value-row.ts";
 import { Chunk } from "../../../../src/cluster/kv/map/row-arena.ts";
-import { joinRows } from "../../../../src/machine/rows.ts";
+import { joinRows } from "../../../../src/machine/codec/rows.ts";
 import { bufferBytes } from "../../../machine/fixtures/buffer-bytes.ts";
 
 const MIB = 1 << 20;

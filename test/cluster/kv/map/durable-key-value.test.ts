@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import DurableKeyValueMap from "../../../../src/cluster/kv/map/durable-key-value.ts";
 import type { KeyValueCommand } from "../../../../src/cluster/kv/map/key-value-types.ts";
-import { Decoder } from "../../../../src/machine/decoder.ts";
+import { Decoder } from "../../../../src/machine/codec/decoder.ts";
 import { Overlay } from "../../../../src/machine/overlay.ts";
 
 // The work of the durable map for a command, counted in decoded bytes and in reads of the table.

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { emptyPut, readPut } from "../../../../src/cluster/kv/map/encoded-put.ts";
-import { decode, pack } from "../../../../src/machine/codec.ts";
-import { Source } from "../../../../src/machine/source.ts";
+import { decode, pack } from "../../../../src/machine/codec/codec.ts";
+import { Source } from "../../../../src/machine/codec/source.ts";
 
 function putIn(bytes: Uint8Array, start: number, end: number) {
   const [source, found] = [new Source(), emptyPut()];

@@ -10,9 +10,9 @@ import type {
   KeyValueQuery,
   KeyValueWrite,
 } from "../../../../src/cluster/kv/map/key-value-types.ts";
-import { pack } from "../../../../src/machine/codec.ts";
-import { setEdition } from "../../../../src/machine/edition.ts";
+import { pack } from "../../../../src/machine/codec/codec.ts";
 import { Overlay } from "../../../../src/machine/overlay.ts";
+import { setEdition } from "../../../../src/machine/release/edition.ts";
 
 interface Subject {
   apply(command: KeyValueCommand, time: number): unknown;

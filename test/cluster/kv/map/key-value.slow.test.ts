@@ -7,9 +7,9 @@ import type {
   KeyValueWrite,
   SetResult,
 } from "../../../../src/cluster/kv/map/key-value-types.ts";
-import { decode, pack } from "../../../../src/machine/codec.ts";
-import { setEdition } from "../../../../src/machine/edition.ts";
-import { joinRows } from "../../../../src/machine/rows.ts";
+import { decode, pack } from "../../../../src/machine/codec/codec.ts";
+import { joinRows } from "../../../../src/machine/codec/rows.ts";
+import { setEdition } from "../../../../src/machine/release/edition.ts";
 import { durableMap, type MapUnderTest } from "../../../machine/fixtures/durable-map.ts";
 import { peersMap } from "../../../machine/fixtures/peers-map.ts";
 

@@ -5,10 +5,10 @@ import { KeyValueMap } from "../../../../src/cluster/kv/map/key-value.ts";
 import { packRow as rowOf } from "../../../../src/cluster/kv/map/key-value-row.ts";
 import type { KeyValueChanges, KeyValueEntry } from "../../../../src/cluster/kv/map/key-value-types.ts";
 import { MemoryCells } from "../../../../src/cluster/kv/map/memory-cells.ts";
-import { pack } from "../../../../src/machine/codec.ts";
+import { pack } from "../../../../src/machine/codec/codec.ts";
+import { joinRows, RowFinder } from "../../../../src/machine/codec/rows.ts";
+import { Source } from "../../../../src/machine/codec/source.ts";
 import { preparesQueries } from "../../../../src/machine/offers.ts";
-import { joinRows, RowFinder } from "../../../../src/machine/rows.ts";
-import { Source } from "../../../../src/machine/source.ts";
 
 /** Short and long keys, with and without characters beyond ASCII. Some are prefixes of others. */
 const keys = fc.oneof(

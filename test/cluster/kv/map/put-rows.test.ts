@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { emptyPut, readPut } from "../../../../src/cluster/kv/map/encoded-put.ts";
 import { versionFor } from "../../../../src/cluster/kv/map/put-rows.ts";
 import { Chunk } from "../../../../src/cluster/kv/map/row-arena.ts";
-import { pack } from "../../../../src/machine/codec.ts";
-import { joinRows } from "../../../../src/machine/rows.ts";
-import { Source } from "../../../../src/machine/source.ts";
+import { pack } from "../../../../src/machine/codec/codec.ts";
+import { joinRows } from "../../../../src/machine/codec/rows.ts";
+import { Source } from "../../../../src/machine/codec/source.ts";
 
 // A map compares different keys only if their hashes are equal, which its own tests hardly ever meet.
 test.each([1, 2, 3, 4, 5, 8, 31, 32, 254])("a row with a key of %i bytes has a version only for that key", (length) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { pack } from "../../../../src/machine/codec.ts";
+import { pack } from "../../../../src/machine/codec/codec.ts";
 import { RECEIPT_PREFIX } from "../../../../src/services/object/store/keys.ts";
 import {
   ABSENT,

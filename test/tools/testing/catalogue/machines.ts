@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { deserialize, serialize } from "node:v8";
 import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from "node:zlib";
-import { decodeWithin, pack } from "../../../../src/machine/codec.ts";
+import { decodeWithin, pack } from "../../../../src/machine/codec/codec.ts";
 import type {
   AnyStateMachine,
   ApplyContext,

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { reportVersions } from "../../../../src/cluster/deploy/stored-versions.ts";
-import { withCode } from "../../../../src/machine/code-hash.ts";
-import { commandBytes, type Entry, setCommandSecret } from "../../../../src/machine/command-clock.ts";
-import { secretOfSeed } from "../../../../src/machine/secret.ts";
+import { commandBytes, type Entry, setCommandSecret } from "../../../../src/machine/clock/command-clock.ts";
+import { withCode } from "../../../../src/machine/release/code-hash.ts";
+import { secretOfSeed } from "../../../../src/machine/release/secret.ts";
 import type { AnyStateMachine, ApplyContext, StateReader, StateWriter } from "../../../../src/machine/state-machine.ts";
 import { Replay } from "../../../../src/tools/testing/simulator/checks/replay.ts";
 import { stopCleanly } from "../../../../src/tools/testing/simulator/clean-stop.ts";

@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from "vitest";
 import { Proposer } from "../../../../src/cluster/client/proposer.ts";
 import { Replica } from "../../../../src/cluster/replica/replica.ts";
-import { beginStep } from "../../../../src/machine/command-clock.ts";
+import { beginStep } from "../../../../src/machine/clock/command-clock.ts";
 import type { PlannedFault } from "../../../../src/tools/testing/simulator/faults.ts";
 import { App } from "../../../../src/tools/testing/simulator/objects/app.ts";
 import { CallChecks } from "../../../../src/tools/testing/simulator/objects/call-checks.ts";

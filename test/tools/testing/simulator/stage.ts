@@ -4,7 +4,7 @@ import type { ChannelReply } from "../../../../src/cluster/client/protocol.ts";
 import { KeyValueMap } from "../../../../src/cluster/kv/map/key-value.ts";
 import type { TraceStep } from "../../../../src/cluster/monitoring/trace.ts";
 import { packQueries } from "../../../../src/cluster/replica/queries.ts";
-import { decodeResults, pack } from "../../../../src/machine/codec.ts";
+import { decodeResults, pack } from "../../../../src/machine/codec/codec.ts";
 import type { StateMachine } from "../../../../src/machine/state-machine.ts";
 import { EntryKind, packEntries, wholeOf } from "../../../../src/raft/entry.ts";
 import { DEFAULT_LIMITS } from "../../../../src/raft/options.ts";

@@ -1,5 +1,5 @@
 import { insert } from "../../../../machine/built-in-writer.ts";
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, idIn } from "../../common/object-names.ts";
 import { keptIn } from "../events/event-log.ts";

@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/errors/errors.ts";
 import { blindDelete } from "../../../../machine/built-in-writer.ts";
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import type { IndexDefinition } from "../../classes/index-definition.ts";
 import { type Placement, placementsBeyond, placementsOf } from "../../classes/index-key.ts";

@@ -1,4 +1,4 @@
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateReader } from "../../../../machine/state-machine.ts";
 import { entryOf, placementsOf, testFilter } from "../../classes/index-key.ts";
 import { classIn, idIn } from "../../common/object-names.ts";

@@ -1,4 +1,4 @@
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateWriter } from "../../../../machine/state-machine.ts";
 import type { Receipt } from "../protocol.ts";
 import { putReceipt, readReceipts } from "../receipts.ts";

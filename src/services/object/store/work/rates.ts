@@ -1,6 +1,6 @@
 import { invariant } from "../../../../base/errors/errors.ts";
 import { blindDelete, insert } from "../../../../machine/built-in-writer.ts";
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import type { Rate } from "../../schedules/rate.ts";
 import { handoutKey, RATE_PREFIX } from "../keys.ts";

@@ -1,7 +1,7 @@
 import { detailsOf } from "../../../../base/errors/thrown.ts";
 import type { Json } from "../../../../encoding/values/format.ts";
 import { blindDelete, insert } from "../../../../machine/built-in-writer.ts";
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, queueObject } from "../../common/object-names.ts";
 import { failingSince, nextAttempt, postponed } from "../../schedules/retry.ts";

@@ -1,5 +1,5 @@
 import { blindDelete, insert } from "../../../../machine/built-in-writer.ts";
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
 import type { Rules } from "../../upgrade/store/rules.ts";

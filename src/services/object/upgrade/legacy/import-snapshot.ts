@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { NO_CLASSES } from "../../../../encoding/values/classes.ts";
 import { serialize } from "../../../../encoding/values/copy.ts";
 import { Encoder } from "../../../../encoding/values/encoder.ts";
+import type { RowPlace } from "../../../../machine/codec/rows.ts";
 import type { SnapshotImport, StateRecord } from "../../../../machine/offers.ts";
-import type { RowPlace } from "../../../../machine/rows.ts";
 import { SINGLETON } from "../../common/object-names.ts";
 import {
   entryKey,

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
-import { construct } from "../../../../machine/command-clock.ts";
-import { importClass } from "../../../../machine/load.ts";
+import { construct } from "../../../../machine/clock/command-clock.ts";
+import { importClass } from "../../../../machine/loading/load.ts";
 import type { Code } from "../../../hosts/layout.ts";
 import { hashCode } from "./code.ts";
 import { detectDeferredWork } from "./synchronous.ts";

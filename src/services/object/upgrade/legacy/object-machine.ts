@@ -1,9 +1,9 @@
 import { types } from "node:util";
 import { CannotApply } from "../../../../machine/apply.ts";
-import { beginStep, setCommandSeed } from "../../../../machine/command-clock.ts";
-import { noteBuiltIn } from "../../../../machine/kinds.ts";
-import { CODE, LOAD } from "../../../../machine/load.ts";
-import { RowFinder } from "../../../../machine/rows.ts";
+import { beginStep, setCommandSeed } from "../../../../machine/clock/command-clock.ts";
+import { RowFinder } from "../../../../machine/codec/rows.ts";
+import { CODE, LOAD } from "../../../../machine/loading/load.ts";
+import { noteBuiltIn } from "../../../../machine/release/kinds.ts";
 import type { ApplyContext, StateMachine } from "../../../../machine/state-machine.ts";
 import { OLD_CALLS, SEE_MANUAL } from "../store/format-errors.ts";
 import { Changes, type Undoable } from "./changes.ts";

@@ -2,7 +2,7 @@ import { errorTagOf } from "../../../../base/errors/error-data.ts";
 import { RaftError } from "../../../../base/errors/errors.ts";
 import type { MachineOptions } from "../../../../cluster/options/supervisor-options.ts";
 import { ownModule } from "../../../../home.ts";
-import { withSource } from "../../../../machine/typescript.ts";
+import { withSource } from "../../../../machine/loading/typescript.ts";
 import { OLD_CALLS, SEE_MANUAL } from "../store/format-errors.ts";
 import type { Upgrade } from "../upgrade-options.ts";
 import type { ObjectSpec } from "./object-class.ts";

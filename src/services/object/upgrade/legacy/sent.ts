@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { MAX_DEPTH } from "../../../../machine/codec.ts";
+import { MAX_DEPTH } from "../../../../machine/codec/codec.ts";
 import { copyValue, type Form } from "./values.ts";
 
 // Values in transit: arguments, results and snapshots. The command codec supports plain data, Date, Uint8Array and

@@ -1,9 +1,9 @@
-import { decodeWithin, packTransient } from "../../../../machine/codec.ts";
-import { joinRows, type RowPlace } from "../../../../machine/rows.ts";
+import { decodeWithin, packTransient } from "../../../../machine/codec/codec.ts";
+import { joinRows, type RowPlace } from "../../../../machine/codec/rows.ts";
 import { receive, send } from "./sent.ts";
 
 /*
- * A snapshot of an object: records, encoded as commands are, in the rows of `machine/rows.ts`.
+ * A snapshot of an object: records, encoded as commands are, in the rows of `machine/codec/rows.ts`.
  *
  *     [0, format, code, version, lastEvent, seed]  first; snapshots of earlier versions have no seed
  *     [1, name, value]                             a field

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { isPlain, pathStep } from "../../../../base/plain-data.ts";
-import { MAX_DEPTH } from "../../../../machine/codec.ts";
-import { isWellFormed } from "../../../../machine/well-formed.ts";
+import { MAX_DEPTH } from "../../../../machine/codec/codec.ts";
+import { isWellFormed } from "../../../../machine/codec/well-formed.ts";
 
 // The values that fields, arguments and results may hold, and the single traversal over them.
 

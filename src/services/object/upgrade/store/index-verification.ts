@@ -1,4 +1,4 @@
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateWriter } from "../../../../machine/state-machine.ts";
 import { entryOf, type FieldReader, type Placement, placementsOf, valueInKey } from "../../classes/index-key.ts";
 import { idIn, nameOf } from "../../common/object-names.ts";

@@ -1,4 +1,4 @@
-import { beginStep } from "../../../../machine/command-clock.ts";
+import { beginStep } from "../../../../machine/clock/command-clock.ts";
 import type { StateWriter } from "../../../../machine/state-machine.ts";
 import { classIn, QUEUE_MARK } from "../../common/object-names.ts";
 import { cancelledKey, groupKey, HELD_INDEX, ORIGIN_INDEX, TIMER_PREFIX } from "../../store/keys.ts";

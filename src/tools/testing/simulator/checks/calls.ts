@@ -1,5 +1,5 @@
 import type { ChannelReply, ChannelRequest } from "../../../../cluster/client/protocol.ts";
-import { decodeResults } from "../../../../machine/codec.ts";
+import { decodeResults } from "../../../../machine/codec/codec.ts";
 import { parseBatch } from "../../../../raft/entry.ts";
 import type { Commits } from "./commits.ts";
 import { nameOf, type Subject } from "./subject.ts";

@@ -1,6 +1,6 @@
 import { RaftError } from "../../../../base/errors/errors.ts";
 import type { Replica } from "../../../../cluster/replica/replica.ts";
-import type { Entry } from "../../../../machine/command-clock.ts";
+import type { Entry } from "../../../../machine/clock/command-clock.ts";
 import { type Batch, EntryKind, EntryReader } from "../../../../raft/entry.ts";
 import { type FoundStore, StoredOrigin } from "./origin.ts";
 import { startWithoutStore } from "./replay.ts";

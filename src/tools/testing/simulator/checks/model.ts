@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { headlineOf } from "../../../../base/errors/thrown.ts";
-import { decode } from "../../../../machine/codec.ts";
-import type { Entry } from "../../../../machine/command-clock.ts";
+import type { Entry } from "../../../../machine/clock/command-clock.ts";
+import { decode } from "../../../../machine/codec/codec.ts";
 import { inspectShort } from "../../inspect-short.ts";
 import { mistakeIn } from "../../linearizability/custom-model.ts";
 import type { Model } from "../../linearizability/model.ts";

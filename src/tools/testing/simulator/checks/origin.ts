@@ -1,7 +1,7 @@
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { Replica } from "../../../../cluster/replica/replica.ts";
-import { construct, setCommandSecret } from "../../../../machine/command-clock.ts";
-import { isDurable } from "../../../../machine/load.ts";
+import { construct, setCommandSecret } from "../../../../machine/clock/command-clock.ts";
+import { isDurable } from "../../../../machine/loading/load.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
 import { type Batch, EntryReader } from "../../../../raft/entry.ts";
 import type { PeerStore } from "../../../../storage/store.ts";

@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { equalBytes } from "../../../../base/bytes/bytes.ts";
 import { type Applied, answerQuery } from "../../../../machine/apply.ts";
-import { decode, decodeResults, encodeResults } from "../../../../machine/codec.ts";
+import { decode, decodeResults, encodeResults } from "../../../../machine/codec/codec.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";
 
 /** What a call to a machine returned or threw. It is encoded at once, so later calls cannot change it. */

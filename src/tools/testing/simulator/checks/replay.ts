@@ -1,7 +1,6 @@
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { Replica } from "../../../../cluster/replica/replica.ts";
 import { applyCommand, prepareQuery, stepPreparation } from "../../../../machine/apply.ts";
-import { decode } from "../../../../machine/codec.ts";
 import {
   beginCommand,
   construct,
@@ -10,8 +9,9 @@ import {
   hasReadClockOrRandom,
   runAt,
   watchSteps,
-} from "../../../../machine/command-clock.ts";
-import { isDurable } from "../../../../machine/load.ts";
+} from "../../../../machine/clock/command-clock.ts";
+import { decode } from "../../../../machine/codec/codec.ts";
+import { isDurable } from "../../../../machine/loading/load.ts";
 import { acceptsEncoded, preparesQueries } from "../../../../machine/offers.ts";
 import type {
   AnyStateMachine,

@@ -1,6 +1,6 @@
 import { messageOf, unlessThrown } from "../../../../base/errors/thrown.ts";
 import { agreeing } from "../../../../base/quantities.ts";
-import { construct } from "../../../../machine/command-clock.ts";
+import { construct } from "../../../../machine/clock/command-clock.ts";
 import { restoresGradually } from "../../../../machine/offers.ts";
 import { beginMachineRestoration, restoreMachine } from "../../../../machine/state-field/restore.ts";
 import type { Restoration, StateMachine } from "../../../../machine/state-machine.ts";

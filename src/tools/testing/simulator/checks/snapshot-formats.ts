@@ -4,7 +4,7 @@ import * as zlib from "node:zlib";
 import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { append } from "../../../../base/group.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { decode } from "../../../../machine/codec.ts";
+import { decode } from "../../../../machine/codec/codec.ts";
 import { loadStoredState } from "../../../../machine/state-field/instances.ts";
 import { isStoredState } from "../../../../machine/state-field/signature.ts";
 

@@ -1,7 +1,7 @@
 import { RaftError } from "../../../../base/errors/errors.ts";
 import { admit } from "../../../../cluster/deploy/admit.ts";
 import type { StoredVersions } from "../../../../cluster/deploy/version-check.ts";
-import type { Declaration } from "../../../../machine/versions.ts";
+import type { Declaration } from "../../../../machine/release/versions.ts";
 import { Violation } from "../checks/violation.ts";
 
 /** The store that an old machine has left. */

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { headlineOf } from "../../../../base/errors/thrown.ts";
 import type { Applied } from "../../../../machine/apply.ts";
-import { type Entry, runAt, watchSteps } from "../../../../machine/command-clock.ts";
+import { type Entry, runAt, watchSteps } from "../../../../machine/clock/command-clock.ts";
+import { type Declaration, declarationOf } from "../../../../machine/release/versions.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
-import { type Declaration, declarationOf } from "../../../../machine/versions.ts";
 import type { Mismatch } from "../../difference.ts";
 import { KEEP_OUTCOME } from "../../replayed-outcome.ts";
 import { describeInput, explainMismatch, mismatchOf, type Outcome, outcomeFrom } from "../checks/outcome.ts";

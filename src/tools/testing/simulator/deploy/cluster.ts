@@ -1,5 +1,5 @@
 import type { RaftError } from "../../../../base/errors/errors.ts";
-import type { Entry } from "../../../../machine/command-clock.ts";
+import type { Entry } from "../../../../machine/clock/command-clock.ts";
 import type { CallCounts } from "../call-counts.ts";
 import type { LoggedCommand } from "../checks/replay.ts";
 import { stopCleanly } from "../clean-stop.ts";

@@ -1,7 +1,7 @@
 import { messageOf } from "../../../../base/errors/thrown.ts";
 import { DurableState } from "../../../../cluster/replica/durable-state.ts";
 import { applyCommand } from "../../../../machine/apply.ts";
-import { decode } from "../../../../machine/codec.ts";
+import { decode } from "../../../../machine/codec/codec.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
 import { type LoggedCommand, startWithoutStore } from "../checks/replay.ts";
 import { chunksOf } from "../checks/state-image.ts";

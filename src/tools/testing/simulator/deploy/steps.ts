@@ -1,4 +1,4 @@
-import { decode } from "../../../../machine/codec.ts";
+import { decode } from "../../../../machine/codec/codec.ts";
 import { decodeOutcome } from "../checks/outcome.ts";
 import type { LoggedCommand } from "../checks/replay.ts";
 import { Draw } from "../draw.ts";

@@ -1,4 +1,4 @@
-import { decode } from "../../../../machine/codec.ts";
+import { decode } from "../../../../machine/codec/codec.ts";
 import type { ApplyContext, StateReader, StateWriter } from "../../../../machine/state-machine.ts";
 import { type Lines, lineOf } from "../../../../services/object/state/lines.ts";
 import { rowPrefix, TIMER_PREFIX, VERSION } from "../../../../services/object/store/keys.ts";

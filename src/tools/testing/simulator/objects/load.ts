@@ -1,9 +1,9 @@
 import { inspect } from "node:util";
 import { RaftError } from "../../../../base/errors/errors.ts";
 import { isObject } from "../../../../base/is-object.ts";
-import { construct, whileLoading } from "../../../../machine/command-clock.ts";
-import { importDefault, type MachineSpec } from "../../../../machine/load.ts";
-import { replaceClocks } from "../../../../machine/replace-clocks.ts";
+import { construct, whileLoading } from "../../../../machine/clock/command-clock.ts";
+import { replaceClocks } from "../../../../machine/clock/replace-clocks.ts";
+import { importDefault, type MachineSpec } from "../../../../machine/loading/load.ts";
 import { type Catalog, readCatalog } from "../../../../services/object/classes/catalog.ts";
 import { SINGLETON } from "../../../../services/object/common/object-names.ts";
 import { NO_WORK } from "../../../../services/object/runner/instance-runner.ts";

@@ -1,6 +1,6 @@
 import { isObject } from "../../../../base/is-object.ts";
 import { Misuse } from "../../../../encoding/values/refusal.ts";
-import { beginCall, endCommand } from "../../../../machine/command-clock.ts";
+import { beginCall, endCommand } from "../../../../machine/clock/command-clock.ts";
 import type { Catalog } from "../../../../services/object/classes/catalog.ts";
 import { SINGLETON } from "../../../../services/object/common/object-names.ts";
 import type { QueuedCall } from "../../../../services/object/executor/call-queue.ts";

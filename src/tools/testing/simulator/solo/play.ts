@@ -1,7 +1,7 @@
 import { crc32 } from "../../../../base/bytes/crc32.ts";
 import { unlessThrown } from "../../../../base/errors/thrown.ts";
 import { type Applied, answerQuery, applyCommand } from "../../../../machine/apply.ts";
-import { decode, encode } from "../../../../machine/codec.ts";
+import { decode, encode } from "../../../../machine/codec/codec.ts";
 import { type CallCounts, countCall, emptyResult, noCalls } from "../call-counts.ts";
 import type { Origin } from "../checks/origin.ts";
 import { decodeOutcome, outcomeFrom } from "../checks/outcome.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { endCommand } from "../../../../../src/machine/command-clock.ts";
+import { endCommand } from "../../../../../src/machine/clock/command-clock.ts";
 import { States } from "../../../../../src/tools/testing/simulator/checks/states.ts";
 
 it("keeps no buffer that a query shares", () => {

@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { endCommand } from "../../../../../src/machine/command-clock.ts";
+import { endCommand } from "../../../../../src/machine/clock/command-clock.ts";
 import { States } from "../../../../../src/tools/testing/simulator/checks/states.ts";
 
 /** A first replica has applied 1,000 entries. A state has this many bytes, and a restore corrupts it. */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { ownModule } from "../home.ts";
+import { ownModule } from "../../home.ts";
 
 /**
  * What can be said reliably about a state machine from one start to the next. A user's module may be moved, renamed or

@@ -1,6 +1,6 @@
 import { syncBuiltinESMExports } from "node:module";
 import perfHooks from "node:perf_hooks";
-import { performance, wallNow } from "../timers.ts";
+import { performance, wallNow } from "../../timers.ts";
 import {
   commandBytes,
   commandMonotonicTime,

@@ -1,4 +1,4 @@
-import { EDITION } from "../raft/entry.ts";
+import { EDITION } from "../../raft/entry.ts";
 
 /*
  * A logged command keeps its meaning, so it is applied by the rules of its batch's edition; see raft/entry.ts. The

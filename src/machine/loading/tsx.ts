@@ -1,8 +1,8 @@
 import Module from "node:module";
 import { register as registerCommonJs } from "tsx/cjs/api";
 import { register as registerModules } from "tsx/esm/api";
-import { virtualHosts } from "../base/system/virtual-hosts.ts";
-import { pauseCommand } from "./command-clock.ts";
+import { virtualHosts } from "../../base/system/virtual-hosts.ts";
+import { pauseCommand } from "../clock/command-clock.ts";
 
 // Registers tsx's loader. Import this file by its URL only: most threads do not need tsx, and a bundler must not follow
 // it to esbuild, which does not work inside a bundle.

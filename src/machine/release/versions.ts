@@ -1,14 +1,14 @@
 import { inspect } from "node:util";
-import { RaftError } from "../base/errors/errors.ts";
-import { type Batch, type ByteRange, EntryKind, EntryReader, parseBatch } from "../raft/entry.ts";
-import type { SnapshotInfo } from "../raft/snapshot-info.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Batch, type ByteRange, EntryKind, EntryReader, parseBatch } from "../../raft/entry.ts";
+import type { SnapshotInfo } from "../../raft/snapshot-info.ts";
+import { contractWarning, problemOf } from "../contract/declarations.ts";
+import { BUILT_IN_VERSION } from "../offers.ts";
+import { SESSION_HEADER_BYTES } from "../sessions.ts";
+import { storesState } from "../state-field/stores-state.ts";
+import type { AnyStateMachine } from "../state-machine.ts";
 import { codeOf } from "./code-hash.ts";
-import { contractWarning, problemOf } from "./contract/declarations.ts";
 import { type MachineNames, namesOf } from "./names.ts";
-import { BUILT_IN_VERSION } from "./offers.ts";
-import { SESSION_HEADER_BYTES } from "./sessions.ts";
-import { storesState } from "./state-field/stores-state.ts";
-import type { AnyStateMachine } from "./state-machine.ts";
 import { versionNumber } from "./version-number.ts";
 
 /*

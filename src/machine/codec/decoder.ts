@@ -1,4 +1,4 @@
-import { getFloat64 } from "../base/bytes/bytes.ts";
+import { getFloat64 } from "../../base/bytes/bytes.ts";
 import { isAscii } from "./msgpack.ts";
 
 /*

@@ -1,5 +1,5 @@
+import { isSinceThirdEdition } from "../release/edition.ts";
 import { isNewCommandRunning } from "./command-clock.ts";
-import { isSinceThirdEdition } from "./edition.ts";
 
 // Calls whose effect outlasts a command, but is in no snapshot. A command of an earlier edition may make them, since
 // its client may have been told that it succeeded.

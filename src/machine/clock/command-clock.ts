@@ -1,6 +1,6 @@
-import { hashSeed } from "../base/random.ts";
-import { keyedStream } from "./secret.ts";
-import type { ApplyContext } from "./state-machine.ts";
+import { hashSeed } from "../../base/random.ts";
+import { keyedStream } from "../release/secret.ts";
+import type { ApplyContext } from "../state-machine.ts";
 
 // The clocks and random numbers that commands see. They are derived from the command's log entry, so they are the same
 // on every peer and on every replay.

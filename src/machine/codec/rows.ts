@@ -1,5 +1,5 @@
-import { getUint32, setUint32 } from "../base/bytes/bytes.ts";
-import { asFrozen } from "./frozen-view.ts";
+import { getUint32, setUint32 } from "../../base/bytes/bytes.ts";
+import { asFrozen } from "../frozen-view.ts";
 
 /** The approximate size of a chunk: large enough to keep chunks few, and small enough to build within a millisecond. */
 const CHUNK_BYTES = 64 << 10;

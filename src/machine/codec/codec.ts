@@ -1,11 +1,11 @@
 import { types } from "node:util";
 import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
-import { RaftError } from "../base/errors/errors.ts";
-import { isObject } from "../base/is-object.ts";
-import { isPlainDate } from "../base/is-plain-date.ts";
-import { isPlain, pathStep } from "../base/plain-data.ts";
-import { type ByteRange, ENTRY_HEADER_BYTES, wholeOf } from "../raft/entry.ts";
-import { type Applied, stackOf, type Thrown } from "./applied.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { isObject } from "../../base/is-object.ts";
+import { isPlainDate } from "../../base/is-plain-date.ts";
+import { isPlain, pathStep } from "../../base/plain-data.ts";
+import { type ByteRange, ENTRY_HEADER_BYTES, wholeOf } from "../../raft/entry.ts";
+import { type Applied, stackOf, type Thrown } from "../applied.ts";
 import { Decoder } from "./decoder.ts";
 import { Encoded, Encoder } from "./encoder.ts";
 import { isWellFormed } from "./well-formed.ts";

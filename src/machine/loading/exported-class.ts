@@ -1,4 +1,4 @@
-import { RaftError } from "../base/errors/errors.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 
 /*
  * An app may pass a class as its state machine, but a thread can only import the module that the class names, and run the

@@ -1,15 +1,15 @@
-import { RaftError } from "../base/errors/errors.ts";
-import { describeThrown, isError, isInstance, messageOf } from "../base/errors/thrown.ts";
-import { hashOfCode, sourceOfModule, withCode } from "./code-hash.ts";
-import { constructMachine, whileLoading } from "./command-clock.ts";
-import { missingMethods, refuseIdleMembers } from "./contract/declarations.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { describeThrown, isError, isInstance, messageOf } from "../../base/errors/thrown.ts";
+import { constructMachine, whileLoading } from "../clock/command-clock.ts";
+import { replaceClocks } from "../clock/replace-clocks.ts";
+import { missingMethods, refuseIdleMembers } from "../contract/declarations.ts";
+import { hashOfCode, sourceOfModule, withCode } from "../release/code-hash.ts";
+import { noteExport } from "../release/kinds.ts";
+import { withNames } from "../release/names.ts";
+import { complete } from "../state-field/instances.ts";
+import type { AnyStateMachine, DeclaredMachine, DurableStateMachine, StateMachineClass } from "../state-machine.ts";
 import { type ClassDescription, checkExport } from "./exported-class.ts";
-import { noteExport } from "./kinds.ts";
 import { importsOf, notingImports } from "./module-graph.ts";
-import { withNames } from "./names.ts";
-import { replaceClocks } from "./replace-clocks.ts";
-import { complete } from "./state-field/instances.ts";
-import type { AnyStateMachine, DeclaredMachine, DurableStateMachine, StateMachineClass } from "./state-machine.ts";
 import { mayImportTypeScript, withLoader } from "./typescript.ts";
 
 /** The state machine that the peers of a cluster run. */

@@ -1,6 +1,6 @@
-import { setFloat64 } from "../base/bytes/bytes.ts";
-import { unfilledBytes } from "../base/bytes/unfilled-bytes.ts";
-import type { ByteRange } from "../raft/entry.ts";
+import { setFloat64 } from "../../base/bytes/bytes.ts";
+import { unfilledBytes } from "../../base/bytes/unfilled-bytes.ts";
+import type { ByteRange } from "../../raft/entry.ts";
 import { isWellFormed } from "./well-formed.ts";
 
 /*

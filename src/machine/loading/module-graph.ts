@@ -2,9 +2,9 @@ import { realpathSync } from "node:fs";
 import Module from "node:module";
 import { sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { unlessThrown } from "../base/errors/thrown.ts";
-import { ownModule } from "../home.ts";
-import { hashOfText, readSource, sourceOfModule } from "./code-hash.ts";
+import { unlessThrown } from "../../base/errors/thrown.ts";
+import { ownModule } from "../../home.ts";
+import { hashOfText, readSource, sourceOfModule } from "../release/code-hash.ts";
 import { isOwnThread } from "./typescript.ts";
 
 /*

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
-import { describeThrown } from "../base/errors/thrown.ts";
-import { appFlags } from "../base/system/app-flags.ts";
-import { ownModule } from "../home.ts";
+import { describeThrown } from "../../base/errors/thrown.ts";
+import { appFlags } from "../../base/system/app-flags.ts";
+import { ownModule } from "../../home.ts";
 
 // tsx loads a module of the user if that is TypeScript or the app runs under tsx. The choice does not depend on what
 // Node.js could load by itself, so a state machine means the same on each version of Node.js.
@@ -34,7 +34,7 @@ async function importTsx(): Promise<typeof import("./tsx.ts")> {
   // Otherwise esbuild keeps a child process, which becomes a zombie when this thread ends. The thread has its own `env`.
   if (isOwnThread) process.env["ESBUILD_WORKER_THREADS"] = "0";
   try {
-    return await import(/* @vite-ignore */ ownModule("machine/tsx").href);
+    return await import(/* @vite-ignore */ ownModule("machine/loading/tsx").href);
   } finally {
     // An esbuild that a preload has imported earlier starts a thread, which would inherit the variable and never answer.
     if (isOwnThread) delete process.env["ESBUILD_WORKER_THREADS"];

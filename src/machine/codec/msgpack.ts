@@ -1,4 +1,4 @@
-import { equalBytes } from "../base/bytes/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 
 /*
  * Reads and writes parts of MessagePack in place, without decoding whole values. It supports only the encodings that

@@ -1,9 +1,9 @@
-import { RaftError } from "../base/errors/errors.ts";
-import { type Batch, EntryKind, EntryReader } from "../raft/entry.ts";
-import { decodeWithin } from "./codec.ts";
+import { RaftError } from "../../base/errors/errors.ts";
+import { type Batch, EntryKind, EntryReader } from "../../raft/entry.ts";
+import { decodeWithin } from "../codec/codec.ts";
+import { OBJECT_VERSIONS } from "../offers.ts";
+import { SESSION_HEADER_BYTES } from "../sessions.ts";
 import type { StateMachineKind } from "./kinds.ts";
-import { OBJECT_VERSIONS } from "./offers.ts";
-import { SESSION_HEADER_BYTES } from "./sessions.ts";
 
 // Which kinds of state machine may use the data of a directory or of a prefix in etcd.
 

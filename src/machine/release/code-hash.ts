@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { types } from "node:util";
-import { withSource } from "./typescript.ts";
+import { withSource } from "../loading/typescript.ts";
 
 /** The errors for a URL that names no file. A loader may still resolve it, as tsx does for a folder. */
 const NO_FILE: readonly unknown[] = ["ENOENT", "ENOTDIR", "EISDIR"];

@@ -1,5 +1,5 @@
-import type { Clock } from "../base/time/clock.ts";
-import { MAX_SLEW } from "../base/time/slew.ts";
+import type { Clock } from "../../base/time/clock.ts";
+import { MAX_SLEW } from "../../base/time/slew.ts";
 
 /** The wall clock counts whole milliseconds, so a finer clock that agrees with it is up to this far ahead. */
 const WALL_RESOLUTION_MS = 1;
