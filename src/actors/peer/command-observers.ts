@@ -1,7 +1,7 @@
 import type { ReplayCheck } from "../../cluster/deploy/replay/replay-check.ts";
 import { digestOutcome } from "../../cluster/deploy/replay/result-digest.ts";
-import type { ResultRanges } from "../../cluster/deploy/replay/result-ranges.ts";
 import type { Replica } from "../../cluster/replica/replica.ts";
+import type { ResultRanges } from "../../cluster/replica/result-ranges.ts";
 import type { IdleSnapshots } from "./idle-snapshots.ts";
 
 /** What follows the commands of a user's state machine. */

@@ -1,7 +1,7 @@
 import { errorData } from "../../../base/errors/error-data.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
-import type { ResultRange } from "../../../cluster/deploy/replay/result-ranges.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
+import type { ResultRange } from "../../../cluster/replica/result-ranges.ts";
 import type { PeerId } from "../../../raft/message.ts";
 
 /** How many ranges are kept for peers that lag. Under steady load, that is more than a minute of the log. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { ResultComparison } from "../../../../src/actors/supervision/healing/result-comparison.ts";
-import { ResultRanges } from "../../../../src/cluster/deploy/replay/result-ranges.ts";
 import type { EventData } from "../../../../src/cluster/monitoring/cluster-event.ts";
+import { ResultRanges } from "../../../../src/cluster/replica/result-ranges.ts";
 import { allUp, PATIENT, Recorder, startCluster } from "../../fixtures/cluster.ts";
 
 /** Peers of a log with a command every 30 ms. */

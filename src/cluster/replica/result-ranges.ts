@@ -1,6 +1,6 @@
-import { mix } from "../../../machine/result-hash.ts";
-import type { ApplyContext } from "../../../machine/state-machine.ts";
-import type { Replica } from "../../replica/replica.ts";
+import { mix } from "../../machine/result-hash.ts";
+import type { ApplyContext } from "../../machine/state-machine.ts";
+import type { Replica } from "./replica.ts";
 
 /*
  * Running peers can come to differ without any change of the code, as when a query sorts a list in place. So each peer
