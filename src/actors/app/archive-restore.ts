@@ -65,7 +65,7 @@ export function restoreForStart(
   };
   const probe = async (stores: readonly StoredVersions[]) => {
     const { probeMachine } = await lazyImport(() => import("../../cluster/deploy/probe/probe-machine.ts"));
-    return probeMachine({ machine, stores, checksCode: options.checkReplay !== false }, stuckMs);
+    return probeMachine({ machine, stores, checks: options.checks }, stuckMs);
   };
   // A module of the user's may export a built-in map again.
   const findKind = async () => (kind === "own" ? ((await probe([])).kinds[0] ?? kind) : kind);

@@ -14,6 +14,7 @@ import { type Backend, Client, findPeer } from "../../cluster/client/client.ts";
 import type { PurgeStep } from "../../cluster/client/purge.ts";
 import type { LocalMap } from "../../cluster/client/session-options.ts";
 import { PeerFailures, replayStall, type StallCause } from "../../cluster/client/stall-cause.ts";
+import { checksOf } from "../../cluster/deploy/checks.ts";
 import type { MachineFacts } from "../../cluster/deploy/version-admission.ts";
 import { type OpenedCluster, recordedMembers } from "../../cluster/directory/open-cluster.ts";
 import { storedPeersOf } from "../../cluster/directory/stored-cluster.ts";
@@ -303,11 +304,11 @@ export class OwnPeers implements Backend, PeerBackend {
 
   /**
    * Starts the peers with another state machine, after the call `stopForDeploy`.
-   * @param checksCode the option `checkReplay` of this start.
+   * @param checkReplay the option of this start.
    */
   async deploy(
     machine: MachineSpec,
-    checksCode = this.#options.checkReplay,
+    checkReplay = this.#options.checks.code,
   ): Promise<{ readonly isSameCode: boolean; readonly checksReplay: boolean }> {
     const stored = await this.directory.stored();
     this.#checkRunning();
@@ -315,9 +316,9 @@ export class OwnPeers implements Backend, PeerBackend {
     const gates = createGates();
     this.#endExitGuard();
     this.#endExitGuard = guardExit(new Int32Array(gates));
-    // As in `parseOptions`: the peers of a temporary directory keep no results to compare a replay with.
-    const checkReplay = checksCode && this.directory.temporary ? undefined : checksCode;
-    return this.thread.call("deploy", { machine, checkReplay, members: recordedMembers(stored, ids), gates });
+    // A test's releases lie side by side, and so may have any names.
+    const checks = { ...checksOf(checkReplay, !this.directory.temporary), names: false };
+    return this.thread.call("deploy", { machine, checks, members: recordedMembers(stored, ids), gates });
   }
 
   feedRelay(feed: MessagePort, beforeStop?: () => Promise<boolean>): void {

@@ -20,8 +20,8 @@ export interface Admission {
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
 export function admit(release: Release, stores: readonly StoredVersions[], voters = stores.length): Admission {
-  if (release.checksNames ?? release.checksCode) checkNames(release.machine, stores);
+  if (release.checks.names) checkNames(release.machine, stores);
   const admission = checkVersions(release.machine, stores);
-  if (release.checksCode) checkCode(release.machine, withStateOf(sourceOf(release, stores), stores), voters);
+  if (release.checks.code) checkCode(release.machine, withStateOf(sourceOf(release, stores), stores), voters);
   return admission;
 }

@@ -34,12 +34,9 @@ export interface OneState {
  * The store from whose state the cluster continues. It is a voter's, since only a leader sends its state.
  * @returns undefined if every voter has commands in its log that the release refuses.
  */
-export function sourceOf(
-  { machine, checksCode }: Release,
-  stores: readonly StoredVersions[],
-): StoredVersions | undefined {
+export function sourceOf({ machine, checks }: Release, stores: readonly StoredVersions[]): StoredVersions | undefined {
   return stores
-    .filter((store) => store.catchesUp && !(checksCode && findOtherCode(machine, [store]).length > 0))
+    .filter((store) => store.catchesUp && !(checks.code && findOtherCode(machine, [store]).length > 0))
     .sort((one, other) => indexOf(other) - indexOf(one))
     .at(0);
 }
@@ -61,7 +58,7 @@ export function oneStateFor(
   source: StoredVersions,
   stores: readonly StoredVersions[],
 ): OneState {
-  const accepts = !release.checksCode || precedesAcceptance(source, stores) || convertsEarly(release, source, stores);
+  const accepts = !release.checks.code || precedesAcceptance(source, stores) || convertsEarly(release, source, stores);
   const [own, common] = [indexOf(store), indexOf(source)];
   const isStale = own !== common && mayReplayOtherwise(release, own < common ? store : source, stores);
   // A learner or a peer that opens late may be ahead of the source, and a state never goes back.
@@ -70,11 +67,11 @@ export function oneStateFor(
 
 /** Whether a replay from a store's state could give another state than a peer has stored for a later entry. */
 function mayReplayOtherwise(release: Release, from: StoredVersions, logs: readonly StoredVersions[]): boolean {
-  const { machine, checksCode } = release;
+  const { machine, checks } = release;
   if (precedesAcceptance(from, logs) || mayConvert(release, from, logs)) return true;
   if (logs.some((log) => findOtherCode(machine, [{ ...log, state: from.state }]).length > 0)) return true;
   // The start may accept a change that the hash misses. A durable state is too large to be sent on that suspicion alone.
-  if (checksCode || (machine.isDurable && from.state?.commandCode === machine.code)) return false;
+  if (checks.code || (machine.isDurable && from.state?.commandCode === machine.code)) return false;
   return logs.some(({ runs }) => runs.some(({ lastCommand }) => lastCommand > indexOf(from)));
 }
 

@@ -2,6 +2,7 @@ import { RaftError } from "../../base/errors/errors.ts";
 import type { Declaration } from "../../machine/release/versions.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { admit } from "./admit.ts";
+import type { DeployChecks } from "./checks.ts";
 import { findOtherCode, leftOutError } from "./code-check.ts";
 import { type OneState, oneStateFor, sourceOf, withStateOf } from "./one-state.ts";
 import type { VersionReport } from "./stored-versions.ts";
@@ -85,16 +86,15 @@ export class VersionAdmission {
    * Call it for each thread that has opened its store, once every store has opened or failed. The versions in a store that
    * opens later are checked only as its commands are applied.
    * @param voters the number of voters according to that store.
-   * @param checksCode whether commands of other code are refused.
    * @returns the version of unrecorded commands; undefined for a built-in state machine.
    * @throws RaftError as `admit` does; `ERR_MACHINE_MODULE` if the thread has loaded other code than
    * the rest; `ERR_DIVERGED` if the peer is left out.
    */
-  admit(name: PeerId, voters: number, checksCode: boolean): number | undefined {
+  admit(name: PeerId, voters: number, checks: DeployChecks): number | undefined {
     const machine = this.#machine;
     if (machine === undefined) return undefined;
-    this.#previous ??= this.#admitCluster(machine, voters, checksCode);
-    this.#admitPeer(machine, name, checksCode);
+    this.#previous ??= this.#admitCluster(machine, voters, checks);
+    this.#admitPeer(machine, name, checks);
     return this.#previous;
   }
 
@@ -103,21 +103,21 @@ export class VersionAdmission {
     return this.#oneStates.get(name);
   }
 
-  #admitCluster(machine: Declaration, voters: number, checksCode: boolean): number {
+  #admitCluster(machine: Declaration, voters: number, checks: DeployChecks): number {
     const stores = [...this.#stores.values()];
-    const { previous, warning } = admit({ machine, checksCode }, stores, voters);
+    const { previous, warning } = admit({ machine, checks }, stores, voters);
     if (warning !== undefined) this.#warn(warning);
     return previous;
   }
 
-  #admitPeer(machine: Declaration, name: PeerId, checksCode: boolean): void {
+  #admitPeer(machine: Declaration, name: PeerId, checks: DeployChecks): void {
     const latest = this.#latest.get(name);
     if (latest?.code !== machine.code) throw editedError(name);
-    const release = { machine, checksCode };
+    const release = { machine, checks };
     const source = sourceOf(release, [...this.#stores.values()]);
     // Other code has logged nothing since the start, so the other stores of that time show all that a leader could send.
     const stores = [...new Map(this.#stores).set(name, latest.store).values()];
-    const others = checksCode ? findOtherCode(machine, withStateOf(source, stores)) : [];
+    const others = checks.code ? findOtherCode(machine, withStateOf(source, stores)) : [];
     const other = others.find(({ store }) => store.name === name);
     if (other !== undefined) throw leftOutError(machine, other);
     if (source === undefined) return;

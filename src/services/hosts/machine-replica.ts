@@ -1,4 +1,5 @@
 import type { Warn } from "../../base/errors/errors.ts";
+import { checksOf } from "../../cluster/deploy/checks.ts";
 import { DurableState } from "../../cluster/replica/durable-state.ts";
 import { Replica } from "../../cluster/replica/replica.ts";
 import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
@@ -25,7 +26,6 @@ export interface MachineReplica {
 /**
  * Even a durable state machine keeps its state in memory here, since etcd provides the durability.
  * @param createMachine see {@link Replica}.
- * @param checksCode see `Release`.
  */
 export function replicaOf(
   name: string,
@@ -34,11 +34,11 @@ export function replicaOf(
   calls: Pick<MachineCalls, "enter" | "leave">,
   warn?: Warn,
   createMachine?: () => AnyStateMachine,
-  checksCode = true,
+  checks = checksOf(true),
 ): MachineReplica {
   const identity = { cluster: "", peer: name, store: "" };
   const store = MemoryStore.open({ disk: new MemoryDisk(), identity, configuration: { voters: [name] }, born: false });
-  const versions = kinds.includes("own") ? new LogVersions({ machine: declarationOf(machine), checksCode }) : undefined;
+  const versions = kinds.includes("own") ? new LogVersions({ machine: declarationOf(machine), checks }) : undefined;
   const held = isDurable(machine) ? new DurableState(machine, store.machine) : machine;
   const replica = new Replica(name, held, calls, warn, versions, createMachine);
   replica.start({ applied: undefined, snapshot: undefined }, () => []);

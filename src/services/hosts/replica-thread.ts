@@ -5,6 +5,7 @@ import { RaftError } from "../../base/errors/errors.ts";
 import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
 import { monotonicNow } from "../../base/time/monotonic.ts";
 import type { ChannelRequest } from "../../cluster/client/protocol.ts";
+import { checksOf } from "../../cluster/deploy/checks.ts";
 import { loadMachine } from "../../cluster/replica/load-machine.ts";
 import { endWhenFailed } from "../../cluster/threads/end-when-failed.ts";
 import { MachineCalls } from "../../cluster/threads/machine-calls.ts";
@@ -118,14 +119,14 @@ async function loadReplica(
   };
   const kinds = loadedKinds(settings.machine.module);
   // A later thread loads the files again, and `checkReplay: false` does not accept the edits since the first.
-  const checksCode = settings.checkReplay || cluster !== undefined;
+  const checks = checksOf(settings.checkReplay || cluster !== undefined);
   return {
-    ...replicaOf(name, machine, kinds, calls, warn, createMachine, checksCode),
+    ...replicaOf(name, machine, kinds, calls, warn, createMachine, checks),
     async spareReplica(id, former) {
       checkSeed(former);
       const { machine: spare } = await load();
       introduce(spare, id, former);
-      return replicaOf(name, spare, kinds, calls, undefined, undefined, checksCode);
+      return replicaOf(name, spare, kinds, calls, undefined, undefined, checks);
     },
     onCluster(id, former) {
       checkSeed(former);

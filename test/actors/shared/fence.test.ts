@@ -13,6 +13,7 @@ import { wake } from "../../../src/actors/transport/wakeup.ts";
 import { momentNow } from "../../../src/base/time/moment.ts";
 import { AppEnd, createChannelMemory } from "../../../src/cluster/client/channel-ends.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
+import { checksOf } from "../../../src/cluster/deploy/checks.ts";
 import { createWriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
 import type { Settings } from "../../../src/cluster/options/settings.ts";
 import { createMachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
@@ -49,6 +50,7 @@ test("a peer behind a closed fence opens no store, saves nothing, and answers no
     machine: { module: undefined, options: undefined },
     durability: "disk",
     verify: false,
+    checks: checksOf(true),
     scrub: false,
     repair: false,
     quiesce: false,

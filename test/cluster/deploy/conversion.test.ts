@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { checksOf } from "../../../src/cluster/deploy/checks.ts";
 import type { VersionReport } from "../../../src/cluster/deploy/stored-versions.ts";
 import { VersionAdmission } from "../../../src/cluster/deploy/version-admission.ts";
 
@@ -23,7 +24,7 @@ function termsOf(indexes: readonly number[], version: number, storesState = true
   for (const at of [0, 1, 2]) open(at);
   const terms = indexes.map((_, at) => {
     if (at > 2) open(at);
-    admission.admit(`p${at}`, 4, true);
+    admission.admit(`p${at}`, 4, checksOf(true));
     return admission.oneStateOf(`p${at}`);
   });
   return { awaited: terms.map((one) => one?.minStateIndex), accepts: terms[0]?.accepts };

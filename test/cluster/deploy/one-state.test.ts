@@ -1,6 +1,7 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, inject, it } from "vitest";
+import { checksOf } from "../../../src/cluster/deploy/checks.ts";
 import type { VersionReport } from "../../../src/cluster/deploy/stored-versions.ts";
 import { VersionAdmission } from "../../../src/cluster/deploy/version-admission.ts";
 import type { StateReader, StateWriter, Supervisor, SupervisorOptions } from "../../../src/index.ts";
@@ -37,7 +38,7 @@ describe("the decision", () => {
     const reports = [...voters, ...learners];
     for (const [at, report] of reports.entries()) admission.opened(`p${at}`, report, at < voters.length);
     const admit = (name: string) => {
-      admission.admit(name, 3, checksCode);
+      admission.admit(name, 3, checksOf(checksCode));
       return admission.oneStateOf(name);
     };
     const terms = reports.map((_, at) => admit(`p${at}`));

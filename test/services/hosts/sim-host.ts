@@ -1,5 +1,6 @@
 import type { Clock } from "../../../src/base/time/clock.ts";
 import type { ChannelReply } from "../../../src/cluster/client/protocol.ts";
+import { checksOf } from "../../../src/cluster/deploy/checks.ts";
 import { KeyValueMap } from "../../../src/cluster/kv/map/key-value.ts";
 import { packQueries } from "../../../src/cluster/replica/queries.ts";
 import type { MachineCalls } from "../../../src/cluster/threads/machine-calls.ts";
@@ -92,10 +93,10 @@ export class SimHost {
       layout: new Layout(PREFIX),
       clock,
       stuckMs,
-      ...replicaOf(name, machine, writesMarks ? kinds : [], calls, warn, undefined, checksCode),
+      ...replicaOf(name, machine, writesMarks ? kinds : [], calls, warn, undefined, checksOf(checksCode)),
       kinds,
       ...(code && { code }),
-      spareReplica: async () => replicaOf(name, spare(), kinds, calls, undefined, undefined, checksCode),
+      spareReplica: async () => replicaOf(name, spare(), kinds, calls, undefined, undefined, checksOf(checksCode)),
       compacts,
       quotaBytes,
       minLogBytes,

@@ -528,7 +528,7 @@ export class PeerLifecycle {
       if (this.#thread === thread) watermarks.raise(thread.store, { ...thread.cell.watermark, lastIndex: 0 });
     });
     Promise.all([recorded, firstElection.ready])
-      .then(() => versions.admit(id, voters.length, data().settings.checkReplay !== false))
+      .then(() => versions.admit(id, voters.length, data().settings.checks))
       .then(enableNetwork, fail);
   }
 

@@ -7,7 +7,7 @@ import { SupervisedThread } from "../../threads/supervised-thread.ts";
 import type { TaskData } from "../../threads/task.ts";
 import type { Probe, Probed, ProbeResult } from "./probe-task.ts";
 
-type Question = Pick<Probe, "machine" | "stores" | "checksCode" | "checksNames">;
+type Question = Pick<Probe, "machine" | "stores" | "checks">;
 
 /**
  * Loads and constructs a state machine in a thread, as a peer would, and checks that it could start from the stores.

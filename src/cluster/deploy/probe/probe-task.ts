@@ -6,6 +6,7 @@ import { type Declaration, declarationOf } from "../../../machine/release/versio
 import { loadMachine } from "../../replica/load-machine.ts";
 import { MachineCalls } from "../../threads/machine-calls.ts";
 import { admit } from "../admit.ts";
+import { checksOf, type DeployChecks } from "../checks.ts";
 import type { StoredVersions } from "../version-check.ts";
 
 // Runs in the thread of `probeMachine`; see probe-machine.ts.
@@ -14,10 +15,8 @@ export interface Probe {
   readonly machine: MachineSpec;
   /** The versions in the stores that the machine would start from. */
   readonly stores: readonly StoredVersions[];
-  /** Whether commands of other code are refused. Default false. */
-  readonly checksCode?: boolean;
-  /** See `Release.checksNames`. */
-  readonly checksNames?: boolean;
+  /** Default: none. */
+  readonly checks?: DeployChecks;
   /** See `importFactory`. */
   readonly leftOut: readonly string[];
   /** The memory of the thread's `MachineCalls`. */
@@ -37,8 +36,7 @@ export type ProbeResult =
 export default async function probe({
   machine,
   stores,
-  checksCode = false,
-  checksNames,
+  checks = checksOf(false),
   leftOut,
   calls,
 }: Probe): Promise<ProbeResult> {
@@ -47,7 +45,7 @@ export default async function probe({
   try {
     const declaration = declarationOf((await loadMachine(machine, leftOut, "", [], published)).machine);
     const kinds = loadedKinds(machine.module);
-    if (kinds.includes("own")) admit({ machine: declaration, checksCode, checksNames }, stores);
+    if (kinds.includes("own")) admit({ machine: declaration, checks }, stores);
     return { kind: "loaded", declaration, kinds };
   } catch (error) {
     const data = errorData(error, "ERR_MACHINE_MODULE");

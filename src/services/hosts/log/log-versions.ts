@@ -1,6 +1,7 @@
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import type { RaftError } from "../../../base/errors/errors.ts";
 import { type Admission, admit } from "../../../cluster/deploy/admit.ts";
+import { checksOf } from "../../../cluster/deploy/checks.ts";
 import type { Release } from "../../../cluster/deploy/release.ts";
 import type { StoredVersions } from "../../../cluster/deploy/version-check.ts";
 import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
@@ -45,7 +46,7 @@ export function unrecordedVersion({ code, unrecorded }: Guard, generation = 0): 
  * @throws RaftError as `admit` does.
  */
 export function checkLog(
-  { machine, checksCode }: Release,
+  { machine, checks }: Release,
   guard: Guard,
   manifest: Manifest | undefined,
   log: readonly Batch[],
@@ -58,13 +59,13 @@ export function checkLog(
   const stores = [{ name: "the prefix in etcd", state: manifest, runs }];
   const { previous, warning } = admitVersions(machine, stores);
   const refusal = refusalOfCode(machine, stores);
-  if (refusal !== undefined && checksCode) throw withAdvice(refusal, BESIDE_HOSTS);
+  if (refusal !== undefined && checks.code) throw withAdvice(refusal, BESIDE_HOSTS);
   return { previous: known ?? previous, warning: warning && onEtcd(warning), hasOtherCode: refusal !== undefined };
 }
 
 function admitVersions(machine: Declaration, stores: readonly StoredVersions[]): Admission {
   try {
-    return admit({ machine, checksCode: false }, stores);
+    return admit({ machine, checks: checksOf(false) }, stores);
   } catch (error) {
     throw onEtcd(error as RaftError);
   }
@@ -73,7 +74,7 @@ function admitVersions(machine: Declaration, stores: readonly StoredVersions[]):
 /** Why a state machine whose versions are admitted is refused if its code is checked too. Undefined if it is not. */
 function refusalOfCode(machine: Declaration, stores: readonly StoredVersions[]): RaftError | undefined {
   try {
-    admit({ machine, checksCode: true }, stores);
+    admit({ machine, checks: checksOf(true) }, stores);
     return undefined;
   } catch (error) {
     return error as RaftError;

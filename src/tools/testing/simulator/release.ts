@@ -1,6 +1,7 @@
 import { Intake } from "../../../actors/shared/intake.ts";
 import { invariant, RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { processWarning } from "../../../base/errors/process-warning.ts";
+import { checksOf } from "../../../cluster/deploy/checks.ts";
 import { admitKinds } from "../../../cluster/deploy/kind-check.ts";
 import type { OneState } from "../../../cluster/deploy/one-state.ts";
 import { takesStopSnapshot } from "../../../cluster/deploy/stop-rules.ts";
@@ -95,7 +96,7 @@ export class Tenure {
     let previousVersion: number | undefined;
     for (const { id } of stores) {
       try {
-        previousVersion = admission.admit(id, voters.length, checksCode);
+        previousVersion = admission.admit(id, voters.length, checksOf(checksCode));
       } catch (error) {
         if (!(error instanceof RaftError && error.code === "ERR_DIVERGED")) throw error;
         leftOut.set(id, error);

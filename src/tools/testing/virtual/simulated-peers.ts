@@ -214,7 +214,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   #releaseOf(
     spec: MachineSpec,
     createMachine: () => AnyStateMachine,
-    checksCode = this.#settings.checkReplay,
+    checksCode = this.#settings.checks.code,
   ): Release {
     const { compareResults } = this.#settings;
     const kinds = () => kindsOf(spec, createMachine());

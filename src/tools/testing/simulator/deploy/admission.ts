@@ -1,5 +1,6 @@
 import { RaftError } from "../../../../base/errors/errors.ts";
 import { admit } from "../../../../cluster/deploy/admit.ts";
+import { checksOf } from "../../../../cluster/deploy/checks.ts";
 import type { StoredVersions } from "../../../../cluster/deploy/version-check.ts";
 import type { Declaration } from "../../../../machine/release/versions.ts";
 import { Violation } from "../checks/violation.ts";
@@ -22,7 +23,7 @@ export function refusalOn({ machine, stateIndex, lastCommand }: OldStore, next: 
     runs: [{ index: 1, mark: { version, previous: version, code }, lastCommand }],
     catchesUp: true,
   };
-  return refusalOf(() => admit({ machine: next, checksCode: true }, [store]));
+  return refusalOf(() => admit({ machine: next, checks: checksOf(true) }, [store]));
 }
 
 /** Runs a start. @returns the error with which it is refused, if it is. */
