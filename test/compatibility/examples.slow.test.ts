@@ -16,9 +16,7 @@ const SCRIPTS = [...listedUnder("Programs that end by themselves"), ...listedUnd
 const SERVERS = listedUnder("Servers");
 
 /** The examples that no longer run, each with the words of the changelog that name the break. */
-const BROKEN: Readonly<Record<string, string>> = {
-  "simulate.ts": "`simulate` rejects with a `SimulationError` if a seed fails.",
-};
+const BROKEN: Readonly<Record<string, string>> = {};
 
 let project: Project;
 beforeAll(async () => {
