@@ -3,7 +3,7 @@
 export const IN_DEVELOPMENT = "If the data is only from development, you can simply delete it";
 
 /** For commands that keep their meaning under changed code of the same version. */
-const ACCEPT_NEW_CODE =
+export const ACCEPT_NEW_CODE =
   "If the old commands keep their meaning, start once with checkReplay: false, or raise version and keep appliesSince " +
   "at the old version";
 

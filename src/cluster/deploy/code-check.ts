@@ -2,7 +2,8 @@ import { RaftError } from "../../base/errors/errors.ts";
 import { isHashOf } from "../../machine/release/code-hash.ts";
 import type { Declaration } from "../../machine/release/versions.ts";
 import { majority } from "../../raft/quorum.ts";
-import { IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./advice.ts";
+import { ACCEPT_NEW_CODE, IN_DEVELOPMENT, OTHER_CODE_ADVICE } from "./advice.ts";
+import { type Obstacle, withObstacle } from "./obstacle.ts";
 import { type Replayed, replayedFrom, type StoredVersions } from "./version-check.ts";
 
 /*
@@ -22,16 +23,23 @@ export interface OtherCode {
 /**
  * Checks the stores of one cluster.
  * @param voters the number of voters, including those whose stores are missing.
+ * @param obstacle see `Release`.
  * @returns the stores that the start must leave out. The others have a majority.
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
-export function checkCode(machine: Declaration, stores: readonly StoredVersions[], voters: number): OtherCode[] {
+export function checkCode(
+  machine: Declaration,
+  stores: readonly StoredVersions[],
+  voters: number,
+  obstacle?: Obstacle,
+): OtherCode[] {
   const found = findOtherCode(machine, stores);
   const rest = stores.filter((store) => store.catchesUp && !found.some((other) => other.store === store));
   const [first] = found;
   if (first === undefined || rest.length >= majority(voters)) return found;
-  const message = `${describe(machine, first)}. ${OTHER_CODE_ADVICE}. ${IN_DEVELOPMENT}. Nothing was changed`;
-  throw new RaftError("ERR_MACHINE_MODULE", message);
+  const advice = obstacle?.kind === "failed" ? ACCEPT_NEW_CODE : OTHER_CODE_ADVICE;
+  const problem = withObstacle(describe(machine, first), obstacle);
+  throw new RaftError("ERR_MACHINE_MODULE", `${problem}. ${advice}. ${IN_DEVELOPMENT}. Nothing was changed`);
 }
 
 /** The stores without which no command of other code is replayed. */
@@ -59,7 +67,7 @@ export function leftOutError(machine: Declaration, other: OtherCode): RaftError 
 }
 
 /** The index of the last mark with which this code has accepted the commands before it. 0 if there is none. */
-function lastAcceptance({ version, code }: Declaration, stores: readonly StoredVersions[]): number {
+export function lastAcceptance({ version, code }: Declaration, stores: readonly StoredVersions[]): number {
   const accepting = stores
     .flatMap(({ runs }) => runs)
     .filter(

@@ -10,6 +10,7 @@ import {
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { readLog } from "../../raft/entry.ts";
 import type { AppliedState, Store } from "../../storage/store.ts";
+import type { FoundCode } from "./kept/kept-release.ts";
 
 /** What a peer has found out about the versions of a user's state machine: its own, its stored state's and its log's. */
 export interface VersionReport {
@@ -20,6 +21,10 @@ export interface VersionReport {
   readonly hasMap?: boolean | undefined;
   /** See `StoredVersions.names`. */
   readonly names?: MachineNames | undefined;
+  /** See `StoredVersions.lastTerm`. */
+  readonly lastTerm?: number | undefined;
+  /** See `StoredVersions.kept`. */
+  readonly kept?: ReadonlyMap<string, FoundCode> | undefined;
 }
 
 /** About how many bytes of the log are read at a time. */
@@ -33,6 +38,7 @@ export function reportVersions(machine: AnyStateMachine, store: Pick<Store, "sta
   return {
     ...scanVersions(store.state, (from, maxBytes) => store.read(from, maxBytes)),
     machine: declarationOf(machine),
+    lastTerm: store.state.terms.at(-1)?.term,
   };
 }
 

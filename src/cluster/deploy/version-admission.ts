@@ -1,9 +1,10 @@
 import { RaftError } from "../../base/errors/errors.ts";
 import type { Declaration } from "../../machine/release/versions.ts";
 import type { PeerId } from "../../raft/message.ts";
-import { admit } from "./admit.ts";
+import { admit, type PreviousCode, previousCodeOf } from "./admit.ts";
 import type { DeployChecks } from "./checks.ts";
 import { findOtherCode, leftOutError } from "./code-check.ts";
+import type { Obstacle } from "./obstacle.ts";
 import { type OneState, oneStateFor, sourceOf, withStateOf } from "./one-state.ts";
 import type { VersionReport } from "./stored-versions.ts";
 import { replaysVersion, type StoredVersions } from "./version-check.ts";
@@ -23,6 +24,8 @@ export interface MachineFacts {
  * those if another voter's state includes them; see one-state.ts.
  */
 export class VersionAdmission {
+  /** See `Release.obstacle`. Set it before `admit` is called. */
+  obstacle: Obstacle | undefined;
   readonly #warn: (warning: RaftError) => void;
   /** The stores as they were at the start. */
   readonly #stores = new Map<PeerId, StoredVersions>();
@@ -73,13 +76,22 @@ export class VersionAdmission {
   /** @param report undefined for a built-in state machine. */
   opened(name: PeerId, report: VersionReport | undefined, isVoter: boolean): void {
     if (report === undefined) return;
-    const { machine, state, runs, names } = report;
-    const store = { name, state, runs, names, catchesUp: isVoter };
+    const { machine, state, runs, names, lastTerm, kept } = report;
+    const store = { name, state, runs, names, lastTerm, kept, catchesUp: isVoter };
     this.#latest.set(name, { store, code: machine.code });
     if (this.#previous !== undefined) return;
     this.#machine = machine;
     this.#hasMap = report.hasMap === true;
     this.#stores.set(name, store);
+  }
+
+  /**
+   * See `previousCodeOf`. Call it before `admit`, once every store has opened or failed.
+   * @returns undefined for a built-in state machine too.
+   */
+  previousCode(checks: DeployChecks): PreviousCode | undefined {
+    const machine = this.#machine;
+    return machine && previousCodeOf({ machine, checks }, [...this.#stores.values()]);
   }
 
   /**
@@ -105,7 +117,7 @@ export class VersionAdmission {
 
   #admitCluster(machine: Declaration, voters: number, checks: DeployChecks): number {
     const stores = [...this.#stores.values()];
-    const { previous, warning } = admit({ machine, checks }, stores, voters);
+    const { previous, warning } = admit({ machine, checks, obstacle: this.obstacle }, stores, voters);
     if (warning !== undefined) this.#warn(warning);
     return previous;
   }

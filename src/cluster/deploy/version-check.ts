@@ -7,6 +7,8 @@ import type { Declaration, VersionRun } from "../../machine/release/versions.ts"
 import { majority } from "../../raft/quorum.ts";
 import type { AppliedState } from "../../storage/store.ts";
 import { FOR_NEWER_STATE, IN_DEVELOPMENT } from "./advice.ts";
+import type { FoundCode } from "./kept/kept-release.ts";
+import { type Obstacle, withObstacle } from "./obstacle.ts";
 
 // Decides, before a start changes anything, whether the state machine may apply what is stored.
 
@@ -22,6 +24,10 @@ export interface StoredVersions {
   readonly names?: MachineNames | undefined;
   /** Whether a leader would send it the entries that it lacks. An empty learner gets a snapshot instead. Default false. */
   readonly catchesUp?: boolean;
+  /** The term of its last entry. Default 0. */
+  readonly lastTerm?: number | undefined;
+  /** The other code in its folder; see `CodeKeeper.findOthers`. Default: none. */
+  readonly kept?: ReadonlyMap<string, FoundCode> | undefined;
 }
 
 /** The version of a state's format, and that of the commands after it. */
@@ -41,12 +47,14 @@ export interface Replayed {
 
 /**
  * Checks the versions in the stores of one cluster.
+ * @param obstacle see `Release`.
  * @returns see `Admission`.
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
 export function checkVersions(
   machine: Declaration,
   stores: readonly StoredVersions[],
+  obstacle?: Obstacle,
 ): { readonly previous: number; readonly warning: RaftError | undefined } {
   const { version, inheritsVersion, appliesSince } = machine;
   const oldest = inheritsVersion ? version : appliesSince;
@@ -58,7 +66,7 @@ export function checkVersions(
   // The advice must name the newest version that is too new, or else the oldest.
   const rank = (commands: Replayed) => (commands.version > version ? -commands.version : commands.version);
   for (const commands of replayed.toSorted((one, other) => rank(one) - rank(other))) {
-    const refusal = refuseCommands(machine, commands.version, commands.store);
+    const refusal = refuseCommands(machine, commands.version, commands.store, obstacle);
     const tag = commands.version > version ? undefined : "needs-snapshot";
     if (refusal !== undefined)
       throw tagged(new RaftError("ERR_MACHINE_MODULE", `${refusal}. Nothing was changed`), tag);
@@ -99,6 +107,7 @@ export function refuseCommands(
   { version, appliesSince, canMigrate }: Declaration,
   commands: number,
   { name, state }: { readonly name: string; readonly state: StateVersions | undefined },
+  obstacle?: Obstacle,
 ): string | undefined {
   const problem = `${name} has commands of version ${commands} of the state machine to replay`;
   if (commands > version) return `${problem}, but this is version ${version}. Run version ${commands} or a later one`;
@@ -107,15 +116,17 @@ export function refuseCommands(
   const isAheadOfLog = isMigrated && (state.commandVersion ?? commands) < state.version;
   if (commands < appliesSince) {
     const cover = isAheadOfLog
-      ? `Or set appliesSince = ${commands}: the state was migrated to version ${state.version} at a start, so apply gets ` +
+      ? `set appliesSince = ${commands}: the state was migrated to version ${state.version} at a start, so apply gets ` +
         "those commands with the migrated state, as it did then"
-      : `Or keep the old rules, and set appliesSince = ${commands}`;
+      : `keep the old rules, and set appliesSince = ${commands}`;
     // A stop alone may take no snapshot, as in a release that has accepted no command, or under an earlier build.
-    return (
-      `${problem}, but version ${version} has appliesSince = ${appliesSince} (its default is version). Start the previous ` +
-      `release, or another that applies version ${commands}, call snapshot(), and end it with stop(). ` +
-      `Then start this one. ${cover}. ${IN_DEVELOPMENT}`
-    );
+    const viaPrevious =
+      `Start the previous release, or another that applies version ${commands}, call snapshot(), and end it with stop(). ` +
+      "Then start this one";
+    const advice =
+      obstacle?.kind === "failed" ? `To apply them with this release, ${cover}` : `${viaPrevious}. Or ${cover}`;
+    const refusal = `${problem}, but version ${version} has appliesSince = ${appliesSince} (its default is version)`;
+    return `${withObstacle(refusal, obstacle)}. ${advice}. ${IN_DEVELOPMENT}`;
   }
   if (!isMigrated || isAheadOfLog) return undefined;
   return (

@@ -42,6 +42,11 @@ export class Preloads {
     return this.#reason === undefined ? this.#flags : [];
   }
 
+  /** Whether a thread started now would run them. */
+  get areRun(): boolean {
+    return this.#reason !== undefined;
+  }
+
   /** The flags for a thread started now. */
   get flags(): readonly string[] {
     return this.#reason === undefined ? appFlags().common : flagsWithPreloads(this.#flags);

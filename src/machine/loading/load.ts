@@ -9,6 +9,7 @@ import { withNames } from "../release/names.ts";
 import { complete } from "../state-field/instances.ts";
 import type { AnyStateMachine, DeclaredMachine, DurableStateMachine, StateMachineClass } from "../state-machine.ts";
 import { type ClassDescription, checkExport } from "./exported-class.ts";
+import type { KeptCode } from "./kept-modules.ts";
 import { importsOf, notingImports } from "./module-graph.ts";
 import { mayImportTypeScript, withLoader } from "./typescript.ts";
 
@@ -20,6 +21,14 @@ export interface MachineSpec {
   readonly options?: unknown;
   /** Set if the app has passed a class, which the module must export by default. */
   readonly exported?: ClassDescription | undefined;
+  /** Set if the module and its imports come from the cluster's directory. Its thread must call `serveModules` first. */
+  readonly kept?: KeptCode | undefined;
+}
+
+/** A machine that this thread is about to load. */
+export interface LoadingSpec extends MachineSpec {
+  /** Called right before the module is imported, once its loader is registered. */
+  readonly onImport?: (() => void) | undefined;
 }
 
 /**
@@ -37,7 +46,6 @@ export const CODE = Symbol("code");
 /**
  * Imports a state machine's module into this thread.
  * @param leftOut the app's flags whose preloads did not run in this thread.
- * @param exported see {@link MachineSpec.exported}.
  * @returns a function that creates an instance on each call, with its own copy of the options.
  * @throws RaftError `ERR_MACHINE_MODULE`, with the `cause` if there is one: the module is missing, throws, or
  * does not export a class by default. The returned function throws the same error if the constructor throws, the
@@ -45,12 +53,17 @@ export const CODE = Symbol("code");
  */
 export async function importFactory(
   href: string,
-  options: unknown,
+  { options, exported, kept, onImport }: LoadingSpec,
   leftOut: readonly string[],
-  exported?: ClassDescription,
 ): Promise<() => AnyStateMachine> {
   replaceClocks();
-  const { Machine, code } = await importWithCode(href, options, leftOut, whileLoading);
+  const around: Around = (load) => {
+    onImport?.();
+    return whileLoading(load);
+  };
+  const { Machine, code } = kept
+    ? { Machine: await importKeptClass(href), code: kept.code }
+    : await importWithCode(href, options, leftOut, around);
   if (exported !== undefined) checkExport(exported, Machine, href);
   noteExport(href, Machine);
   const create = await factoryOf(Machine, href, options, leftOut);
@@ -67,6 +80,14 @@ export async function importWithCode(
   const source = readModule(href);
   const Machine = await importDefaultClass(href, leftOut, (load) => notingImports(href, () => around(load)));
   return { Machine, code: hashOfCode(source, options, importsOf(href)) };
+}
+
+/** Kept modules are the output of their loaders, so they need none. */
+async function importKeptClass(href: string): Promise<StateMachineClass> {
+  const exports = await whileLoading(() => import(/* @vite-ignore */ href)).catch((cause: unknown) => {
+    throw notLoaded(href, cause);
+  });
+  return defaultOf(exports) as StateMachineClass;
 }
 
 function readModule(href: string): string {
@@ -162,7 +183,11 @@ export async function importDefault(
   const exports = await withLoader(href, leftOut, load).catch((cause: unknown) => {
     throw notLoaded(href, cause, mayImportTypeScript(href, leftOut, cause) ? USE_TSX : "");
   });
-  // The default export of a module that was compiled to CommonJS is an object that wraps the real one.
+  return defaultOf(exports);
+}
+
+/** The default export of a module that was compiled to CommonJS is an object that wraps the real one. */
+function defaultOf(exports: Exports): unknown {
   const outer = exports.default;
   return typeof outer === "object" && outer !== null && "default" in outer ? outer.default : outer;
 }

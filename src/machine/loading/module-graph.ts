@@ -39,7 +39,10 @@ const graph = global[GRAPH];
 /** The app's tests may replace it. */
 const { nextTick } = process;
 
-const FLOTILLA = /^flotilla(\/|$)/;
+/** Whether a specifier names flotilla or one of its entry points. */
+export function isFlotillaSpecifier(specifier: string): boolean {
+  return /^flotilla(\/|$)/.test(specifier);
+}
 
 /**
  * Adds what this thread loads to the graph, until the returned function is called. Hooks that are registered later may
@@ -52,7 +55,7 @@ export function watchModules(onResolved?: (specifier: string, module: string, pa
     resolve(specifier, context, next) {
       const result = next(specifier, context);
       const [module, parent] = [nameOf(result.url), nameOf(context.parentURL ?? "")];
-      if (FLOTILLA.test(specifier)) graph.flotilla.add(module);
+      if (isFlotillaSpecifier(specifier)) graph.flotilla.add(module);
       onResolved?.(specifier, module, parent);
       graph.resolved.getOrInsertComputed(parent, () => new Set()).add(module);
       graph.known.add(module);
@@ -127,7 +130,8 @@ function nameOf(url: string): string {
   return url.startsWith("file:") ? fileURLToPath(url) : url;
 }
 
-function homeUrl(): URL {
+/** The folder of flotilla's own modules. */
+export function homeUrl(): URL {
   return new URL("./", ownModule("home"));
 }
 

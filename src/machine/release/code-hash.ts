@@ -30,6 +30,11 @@ export function isHashOf(stored: string | undefined, running: string): boolean {
   return stored !== undefined && (stored === running || running.startsWith(`${stored}-`));
 }
 
+/** Whether a {@link hashOfCode} was made with these options. */
+export function hasOptions(code: string, options: unknown): boolean {
+  return code.split("-")[1] === hashOf(describe(options, []));
+}
+
 /** The hash of a file's text, whatever its line endings. */
 export function hashOfText(text: string): string {
   return hashOf(text.replaceAll("\r\n", "\n"));

@@ -60,10 +60,15 @@ export interface PeerLifecycleOptions {
   /** A claim overrides the folder in `data`. */
   readonly claims: DirectoryClaims;
   readonly watermarks: Pick<KnownWatermarks, "load" | "of" | "raise">;
-  readonly firstElection: Pick<FirstElection, "opened" | "ready" | "minLogToCampaign">;
+  readonly firstElection: Pick<FirstElection, "opened" | "minLogToCampaign">;
+  /** Resolves once every store has opened or failed, and the start goes on with this release. A rejection refuses it. */
+  readonly mayJoin: Promise<void>;
   readonly versions: Pick<VersionAdmission, "opened" | "admit" | "oneStateOf">;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
-  readonly data: () => Omit<PeerThreadOptions["data"], "gate" | "coldStart" | "awaitsMigration" | "watermark">;
+  readonly data: () => Omit<
+    PeerThreadOptions["data"],
+    "gate" | "hasPreloads" | "coldStart" | "awaitsMigration" | "watermark"
+  >;
   readonly preloads: Preloads;
   readonly gates: Int32Array;
   readonly pauses: Int32Array;
@@ -424,6 +429,7 @@ export class PeerLifecycle {
         ...claimed,
         watermark: this.#options.watermarks.of(claimed.identity.store),
         gate,
+        hasPreloads: preloads.areRun,
         coldStart: this.#options.startsCold && !this.#hasJoined,
         awaitsMigration: this.#options.startsCold && !this.#hasBeenUp,
       },
@@ -509,7 +515,7 @@ export class PeerLifecycle {
 
   /** Records that the store exists, and lets the thread send once the first election may begin. */
   #join(thread: PeerThread, voters: readonly PeerId[]): void {
-    const { id, network, claims, preloads, firstElection, versions, watermarks, data } = this.#options;
+    const { id, network, claims, preloads, mayJoin, versions, watermarks, data } = this.#options;
     const enableNetwork = (previous: number | undefined) => {
       if (this.#thread !== thread || !this.#hasSlot) return;
       network.up(id, thread.incarnation);
@@ -527,7 +533,7 @@ export class PeerLifecycle {
       // The log may still be truncated.
       if (this.#thread === thread) watermarks.raise(thread.store, { ...thread.cell.watermark, lastIndex: 0 });
     });
-    Promise.all([recorded, firstElection.ready])
+    Promise.all([recorded, mayJoin])
       .then(() => versions.admit(id, voters.length, data().settings.checks))
       .then(enableNetwork, fail);
   }

@@ -21,7 +21,7 @@ import { KnownWatermarks } from "./known-watermarks.ts";
 import { unknownPeer } from "./leadership.ts";
 import { PeerLifecycle, type PeerLifecycleOptions, type PeerNotice } from "./peer-lifecycle.ts";
 
-export interface RosterHost extends Pick<PeerLifecycleOptions, "firstElection" | "versions" | "emit"> {
+export interface RosterHost extends Pick<PeerLifecycleOptions, "firstElection" | "mayJoin" | "versions" | "emit"> {
   readonly verifierOf: (peer: PeerDirectory) => PeerLifecycleOptions["verify"];
   readonly onNotice: (id: PeerId, notice: PeerNotice) => void;
   /** Called when a peer has been created or retired. */
@@ -194,6 +194,7 @@ export class PeerRoster {
       watermarks: this.watermarks,
       verify: this.#host.verifierOf(folder),
       firstElection: this.#host.firstElection,
+      mayJoin: this.#host.mayJoin,
       versions: this.#host.versions,
       data: () => ({
         id,
@@ -214,8 +215,11 @@ export class PeerRoster {
       calls: new MachineCalls(shared.calls, position),
       stuckMs: settings.stuckMs,
       network: this.network,
-      channel: (port, memory) =>
-        control.postMessage({ kind: "channel", peer: id, port, memory } satisfies Notification, [port]),
+      channel: (port, memory) => {
+        // Kept code serves no call, and the app must not take its leader or its failure for the release's.
+        if (settings.machine.kept) port.close();
+        else control.postMessage({ kind: "channel", peer: id, port, memory } satisfies Notification, [port]);
+      },
       onNotice: (notice) => this.#host.onNotice(id, notice),
       // The thread of a removed peer may have been wedged, and exit only now.
       emit: (event) => void (this.peers.has(id) && this.#host.emit(event)),

@@ -33,6 +33,18 @@ export async function snapshotCluster(operation: Operation, cluster: Snapshotted
   return hasGrown ? snapshotLog() : covered;
 }
 
+/** Waits until all members have applied the entries that a leader has now. */
+export async function awaitApplied(operation: Operation, cluster: SnapshottedCluster): Promise<void> {
+  const index = await committedLogEnd(operation, cluster);
+  const lagging = () => laggingAt(index, statusesOf(cluster));
+  const attempt = () => {
+    const peers = lagging();
+    return peers.length > 0 ? `${namesOf(peers)} to apply entry ${index}` : undefined;
+  };
+  await operation.wait(cluster.leadership.catchUpFollowers());
+  await operation.until(attempt, () => progressOf(cluster, lagging()));
+}
+
 /**
  * Waits until a leader has committed the entries that it has now, and returns the last one's index.
  *
@@ -79,7 +91,7 @@ async function snapshotMembers(operation: Operation, cluster: SnapshottedCluster
   const unfinished = () => statusesOf(cluster).filter(({ id }) => coveredBy(id) < index);
   const attempt = () => {
     const peers = unfinished();
-    const lagging = peers.filter(({ state, lastApplied }) => state === "down" || lastApplied < index);
+    const lagging = laggingAt(index, peers);
     // Peers whose replay differs never reach the entry. If they are a majority, no other peer may make that replay permanent.
     const ready = 2 * lagging.length < cluster.members().length ? peers.filter((peer) => !lagging.includes(peer)) : [];
     for (const { id } of ready) if (!asked.has(id)) void ask(id);
@@ -98,6 +110,11 @@ function statusesOf({ members, statusTable, leadership }: SnapshottedCluster): P
   if (down.length === 0) return statuses;
   const states = down.map(({ id, state }) => `${id} is ${state}`).join(" and ");
   throw new RaftError("ERR_PEER_DOWN", `${SNAPSHOTTING} failed: ${states}. Start, replace or remove such a peer first`);
+}
+
+/** The status of a peer that is down is that of its last thread. */
+function laggingAt(index: number, peers: readonly PeerStatus[]): PeerStatus[] {
+  return peers.filter(({ state, lastApplied }) => state === "down" || lastApplied < index);
 }
 
 function progressOf(cluster: SnapshottedCluster, peers: readonly PeerStatus[]): number {

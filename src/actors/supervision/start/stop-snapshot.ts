@@ -4,7 +4,7 @@ import type { Settings } from "../../../cluster/options/settings.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { isQuorum } from "../../../raft/quorum.ts";
 import { type Operation, stallMsOf } from "../operation.ts";
-import { type SnapshottedCluster, snapshotCluster } from "./cluster-snapshot.ts";
+import { awaitApplied, type SnapshottedCluster, snapshotCluster } from "./cluster-snapshot.ts";
 
 /** The wait without progress outlasts this many election timeouts. */
 const STALL_ELECTIONS = 10;
@@ -46,6 +46,11 @@ export class StopSnapshot {
    */
   run(operation: Operation): Promise<number> {
     return snapshotCluster(operation, { ...this.#cluster, members: () => this.#awaited() });
+  }
+
+  /** Waits until those members have applied the whole log. @throws RaftError as {@link run} does. */
+  awaitApplied(operation: Operation): Promise<void> {
+    return awaitApplied(operation, { ...this.#cluster, members: () => this.#awaited() });
   }
 
   #awaited(): PeerId[] {

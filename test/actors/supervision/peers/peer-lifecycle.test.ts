@@ -72,6 +72,7 @@ function lifecycle(
     watermarks: { load: async () => {}, of: () => undefined, raise() {} },
     versions: new VersionAdmission(() => {}),
     firstElection: new FirstElection(["p1"], () => {}),
+    mayJoin: Promise.resolve(),
     preloads: new Preloads([]),
     data: () => ({ settings: { machine: {} } }) as ReturnType<PeerLifecycleOptions["data"]>,
   });

@@ -1,0 +1,125 @@
+import Module from "node:module";
+import { dirname, relative, resolve, sep } from "node:path";
+import { digestOfFile, type KeptModule, type KeptModules, linkOf, nameOf, rootOf } from "./kept-modules.ts";
+import { homeUrl, isFlotillaSpecifier } from "./module-graph.ts";
+
+type Compile = (this: unknown, source: string, file: string, format?: string, ...rest: unknown[]) => unknown;
+
+const commonJs = Module.prototype as unknown as { _compile: Compile };
+
+/** A reused thread loads a module only for its first cluster. */
+const recorded = new Map<string, KeptModules>();
+
+/**
+ * Records the modules that a state machine loads, up to the end of its constructor. flotilla's own are left out, as are the
+ * packages that only flotilla or a loader uses.
+ */
+export class ModuleRecorder {
+  readonly #href: string;
+  #root = "";
+  #entry: string | undefined;
+  readonly #texts = new Map<string, KeptModule>();
+  readonly #links = new Map<string, Map<string, string>>();
+  /** The files that have resolved a specifier, and those that were the result. */
+  readonly #parents = new Set<string>();
+  readonly #resolved = new Set<string>();
+  #stop: (() => void) | undefined;
+
+  /** @param href the URL of the state machine's module. */
+  constructor(href: string) {
+    this.#href = href;
+  }
+
+  /** Call it right before the import, once all loaders are registered, so that it sees their output. */
+  start(): void {
+    const href = this.#href;
+    // Bun has no hooks.
+    if (recorded.has(href) || !href.startsWith("file:") || href.startsWith(homeUrl().href) || !Module.registerHooks)
+      return;
+    this.#root = rootOf(href);
+    const stops = [this.#watchHooks(), this.#watchCommonJs()];
+    this.#stop = () => {
+      for (const stop of stops) stop();
+    };
+  }
+
+  /** Ends the recording. @returns undefined if the module is no file of the user's, or this runtime cannot record it. */
+  finish(): KeptModules | undefined {
+    this.#stop?.();
+    if (this.#entry !== undefined) recorded.set(this.#href, this.#reachedFrom(this.#entry));
+    return recorded.get(this.#href);
+  }
+
+  #watchHooks(): () => void {
+    const home = homeUrl().href;
+    const hooks = Module.registerHooks({
+      resolve: (specifier, context, next) => {
+        const result = next(specifier, context);
+        const [name, parent] = [nameOf(result.url, this.#root), nameOf(context.parentURL, this.#root)];
+        if (name === undefined) return result;
+        this.#resolved.add(name);
+        if (specifier === this.#href) this.#entry ??= name;
+        const isFlotillas = [result.url, context.parentURL].some((url) => url?.startsWith(home));
+        if (parent === undefined || isFlotillas || isFlotillaSpecifier(specifier)) return result;
+        this.#parents.add(parent);
+        this.#links.getOrInsertComputed(dirname(parent), () => new Map()).set(linkOf(specifier, context), name);
+        return result;
+      },
+      load: (url, context, next) => {
+        const result = next(url, context);
+        const { format, source } = result;
+        const name = nameOf(url, this.#root);
+        if (name === undefined || source == null || format === "addon" || format === "wasm") return result;
+        const text = typeof source === "string" ? source : new TextDecoder().decode(source);
+        this.#texts.set(name, { format: format ?? undefined, source: text });
+        return result;
+      },
+    });
+    return () => hooks.deregister();
+  }
+
+  /** No hook sees what tsx makes of CommonJS. */
+  #watchCommonJs(): () => void {
+    const compile = commonJs._compile;
+    const note = (source: string, file: string, format: string | undefined) =>
+      void this.#texts.set(relative(this.#root, file), { format, source });
+    const wrapper: Compile = function (source, file, ...rest) {
+      note(source, file, rest[0]);
+      return compile.call(this, source, file, ...rest);
+    };
+    commonJs._compile = wrapper;
+    return () => {
+      // A wrapper that the loaded module has installed belongs to the app.
+      if (commonJs._compile === wrapper) commonJs._compile = compile;
+    };
+  }
+
+  /** The result is sorted, so that equal code gives equal text in whichever order its modules were loaded. */
+  #reachedFrom(entry: string): KeptModules {
+    // `createRequire` takes any path as the parent.
+    const orphans = [...this.#parents].filter((name) => !this.#resolved.has(name) && !this.#isOfPackage(name));
+    const folders = new Set([entry, ...orphans].map((name) => dirname(name)));
+    const names = new Set([entry]);
+    // The loop also visits the folders that it adds.
+    for (const folder of folders) {
+      for (const name of this.#links.get(folder)?.values() ?? []) {
+        names.add(name);
+        folders.add(dirname(name));
+      }
+    }
+    const moduleOf = (name: string) => this.#texts.get(name) ?? { digest: digestOfFile(resolve(this.#root, name)) };
+    return {
+      entry,
+      files: sorted(Array.from(names, (name) => [name, moduleOf(name)])),
+      links: sorted(Array.from(folders, (folder) => [folder, sorted([...(this.#links.get(folder) ?? [])])])),
+    };
+  }
+
+  #isOfPackage(name: string): boolean {
+    return resolve(this.#root, name).split(sep).includes("node_modules");
+  }
+}
+
+function sorted<Value>(entries: (readonly [string, Value])[]): Record<string, Value> {
+  return Object.fromEntries(entries.sort(([one], [other]) => (one < other ? -1 : 1)));
+}
