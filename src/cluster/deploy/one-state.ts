@@ -70,8 +70,8 @@ function mayReplayOtherwise(release: Release, from: StoredVersions, logs: readon
   const { machine, checks } = release;
   if (precedesAcceptance(from, logs) || mayConvert(release, from, logs)) return true;
   if (logs.some((log) => findOtherCode(machine, [{ ...log, state: from.state }]).length > 0)) return true;
-  // The start may accept a change that the hash misses. A durable state is too large to be sent on that suspicion alone.
-  if (checks.code || (machine.isDurable && from.state?.commandCode === machine.code)) return false;
+  if (checks.code) return false;
+  // The start may accept a change that the hash misses, such as that of a package.
   return logs.some(({ runs }) => runs.some(({ lastCommand }) => lastCommand > indexOf(from)));
 }
 

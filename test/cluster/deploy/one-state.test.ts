@@ -1,4 +1,4 @@
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, inject, it } from "vitest";
 import { checksOf } from "../../../src/cluster/deploy/checks.ts";
@@ -57,12 +57,17 @@ describe("the decision", () => {
     expect(open("p1", stored(60))).toBe(0);
   });
 
-  it("sends nothing if nothing is replayed, or a durable machine has the same code", () => {
-    expect(start(false, [stored(50), stored(51), stored(52)]).awaited).toEqual([0, 0, 0]);
-    const same = (isDurable: boolean) => [30, 40, 50].map((index) => stored(index, { code: "old", isDurable }));
-    expect(start(false, same(true)).awaited).toEqual([0, 0, 0]);
-    expect(start(false, same(false)).awaited).toEqual([50, 50, 0]);
-    expect(start(true, same(false)).awaited).toEqual([0, 0, 0]);
+  describe.for([{ isDurable: false }, { isDurable: true }])("with the same hash and isDurable: $isDurable", (kind) => {
+    const storesAt = (...indexes: number[]) => indexes.map((index) => stored(index, { code: "old", ...kind }));
+
+    it("sends nothing if nothing is replayed", () => {
+      expect(start(false, storesAt(50, 51, 52)).awaited).toEqual([0, 0, 0]);
+    });
+
+    it("sends the newest state only if the start accepts other code", () => {
+      expect(start(false, storesAt(30, 40, 50)).awaited).toEqual([50, 50, 0]);
+      expect(start(true, storesAt(30, 40, 50)).awaited).toEqual([0, 0, 0]);
+    });
   });
 
   it("is repeated by an ordinary start that finds states from before the acceptance", () => {
@@ -180,6 +185,34 @@ it("on threads, a peer that was absent with the newest snapshot gets the others'
   rmSync(home, { recursive: true, force: true });
   renameSync(away, home);
   expect(await totalsAfterDeposit(await start())).toEqual([497, 497, 497]);
+});
+
+it("on threads, a durable peer that was down does not replay with a package that has changed", async () => {
+  const { folder, machine, start } = appOnThreads();
+  const fees = join(folder, "node_modules", "fees");
+  mkdirSync(fees, { recursive: true });
+  writeFileSync(join(fees, "index.js"), "exports.fee = 0;");
+  writeFileSync(
+    machine,
+    `import { fee } from "fees";
+    export default class {
+      durable = true;
+      apply(cents, _context, state) { state.put("total", (state.get("total") ?? 0) + cents - fee); }
+      query(key, state) { return state.get(key); }
+    }`,
+  );
+  const first = await start();
+  await allUp(first);
+  await totalsAfterDeposit(first);
+  await first.peer("p3").snapshot();
+  await first.peer("p3").stop();
+  await totalsAfterDeposit(first, first.peers.slice(0, 2));
+  await first.stop();
+
+  writeFileSync(join(fees, "index.js"), "exports.fee = 1;");
+  // A reused thread would still have the old package.
+  const second = await start({ checkReplay: false, reuseThreads: false });
+  expect(await totalsAfterDeposit(second)).toEqual([299, 299, 299]);
 });
 
 it("on threads, a start rejects if the only peer whose state is not stale cannot restore it", async () => {
