@@ -53,8 +53,13 @@ const BUILDS = {
 await using temporary = await temporaryFolder();
 const cwd = await writeProject(temporary.path, {
   "app.js": APP,
-  "app.test.js": `import { open } from "flotilla"; ${USE}
-    test("a call", async () => expect(await use()).toBe(1), 60_000);`,
+  "sum.js": "export default class Sum { state = { sum: 0 }; apply(n) { return (this.state.sum += n); } }",
+  "app.test.js": `import { open } from "flotilla"; import { simulateCluster } from "flotilla/testing"; ${USE}
+    test("a call", async () => expect(await use()).toBe(1), 60_000);
+    test("a simulated cluster", async () => {
+      const cluster = await simulateCluster({ machine: new URL("./sum.js", import.meta.url) });
+      try { expect((await cluster.propose(5)).result).toBe(5); } finally { await cluster.stop(); }
+    }, 60_000);`,
 });
 await run("npm", [...NPM_INSTALL, args.tarball ?? (await pack(cwd)), "esbuild", "vite", "webpack", "jest"], { cwd });
 

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { unlessThrown } from "../../base/errors/thrown.ts";
 import { ownModule } from "../../home.ts";
 import { hashOfText, readSource, sourceOfModule } from "../release/code-hash.ts";
+import { hasModuleHooks } from "./module-hooks.ts";
 import { isOwnThread } from "./typescript.ts";
 
 /*
@@ -46,12 +47,12 @@ export function isFlotillaSpecifier(specifier: string): boolean {
 
 /**
  * Adds what this thread loads to the graph, until the returned function is called. Hooks that are registered later may
- * hide modules.
+ * hide modules. A thread without hooks adds nothing.
  */
 export function watchModules(onResolved?: (specifier: string, module: string, parent: string) => void): () => void {
+  if (!hasModuleHooks()) return () => {};
   const home = homeFolder();
-  // Bun has no hooks.
-  const hooks = Module.registerHooks?.({
+  const hooks = Module.registerHooks({
     resolve(specifier, context, next) {
       const result = next(specifier, context);
       const [module, parent] = [nameOf(result.url), nameOf(context.parentURL ?? "")];
@@ -67,7 +68,7 @@ export function watchModules(onResolved?: (specifier: string, module: string, pa
       return result;
     },
   });
-  return () => hooks?.deregister();
+  return () => hooks.deregister();
 }
 
 /** Runs `load`, which imports the module at `href`, and notes the result of {@link importsOf}. */

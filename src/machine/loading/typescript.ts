@@ -3,6 +3,7 @@ import { workerData } from "node:worker_threads";
 import { describeThrown } from "../../base/errors/thrown.ts";
 import { appFlags } from "../../base/system/app-flags.ts";
 import { ownModule } from "../../home.ts";
+import { hasModuleHooks } from "./module-hooks.ts";
 
 // tsx loads a module of the user if that is TypeScript or the app runs under tsx. The choice does not depend on what
 // Node.js could load by itself, so a state machine means the same on each version of Node.js.
@@ -53,8 +54,8 @@ export function mayImportTypeScript(href: string, leftOut: readonly string[], th
 }
 
 function needsTsx(href: string, leftOut: readonly string[]): boolean {
-  // Bun has a loader of its own.
-  if (process.versions["bun"] !== undefined) return false;
+  // Bun and Jest have loaders of their own.
+  if (process.versions["bun"] !== undefined || !hasModuleHooks()) return false;
   // The built-in machines need no loader.
   if (href.startsWith(new URL(".", ownModule("home")).href)) return false;
   const isUnderTsx = [...leftOut, ...appFlags().preloads].some((flag) => /\btsx\b/.test(flag));
