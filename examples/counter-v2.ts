@@ -1,10 +1,7 @@
-import type { ApplyContext } from "flotilla";
-
 /** The next release of counter-machine.ts. It renames the total, and counts the additions from now on. */
 export default class Counter {
   static module = import.meta.url;
   readonly version = 2;
-  readonly appliesSince = 1; // it can still apply the commands of version 1
   state = { sum: 0, additions: 0 };
 
   /** The stored state has `total`, and has got the new keys with their initial values. */
@@ -15,10 +12,10 @@ export default class Counter {
     }
   }
 
-  apply({ add }: { add: number }, { version }: ApplyContext): number {
+  apply({ add }: { add: number }): number {
     if (!Number.isSafeInteger(add)) throw new RangeError(`expected a whole number, got ${add}`);
     this.state.sum += add;
-    if (version >= 2) this.state.additions++;
+    this.state.additions++;
     return this.state.sum;
   }
 

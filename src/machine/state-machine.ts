@@ -40,14 +40,14 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
   /**
    * The version of the machine, a whole number. Default 0. The log records it for each command, and a peer refuses
    * snapshots of a higher version. Raise it when the format of snapshots changes, or when `apply` must tell old commands from
-   * new ones. After a kill, a start is refused if the machine's file or options have changed and its version has not.
+   * new ones.
    */
   readonly version?: number;
   /**
-   * The oldest version whose commands this code still applies as they were meant, by looking at `context.version`. A start
-   * that would replay older commands, or newer ones than `version`, is refused with `ERR_MACHINE_MODULE`. So is a value
-   * that is not a whole number from 0 to `version`. Default: `version`. A subclass of a built-in map that inherits
-   * its `version` applies all commands that the map applies.
+   * The oldest version whose commands this code still applies as they were meant, by looking at `context.version`. It matters
+   * only where the previous code cannot apply them, as in a restored backup. A start that would replay older commands, or
+   * newer ones than `version`, is refused with `ERR_MACHINE_MODULE`. So is a value that is not a whole number from 0 to `version`.
+   * Default: `version`. A subclass of a built-in map that inherits its `version` applies all commands that the map applies.
    */
   readonly appliesSince?: number;
   /**

@@ -9,6 +9,7 @@ export const PUBLISHED: readonly string[] = pathsOf({
   "": "booking-deploy.slow booking-example.slow",
   actors: "exit.slow supervision/members/killed-changes.slow",
   "cluster/backup": "killed.slow killed-app.slow",
+  "cluster/deploy/kept": "power-loss.slow",
   "cluster/directory": "lost-directory.slow temporary-folders.slow",
   "services/object": "changed-class.slow upgrade/legacy/killed-upgrade.slow purge/kills.slow",
   operator: "operator.slow",

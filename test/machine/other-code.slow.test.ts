@@ -7,7 +7,7 @@ import { restore, type SupervisorOptions } from "../../src/index.ts";
 import { newDirectory, share } from "../actors/attach/shared.ts";
 import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { compiled } from "../built/compiled.ts";
-import { kill } from "./fixtures/releases.ts";
+import { forgetCode, kill } from "./fixtures/releases.ts";
 
 const ONE = { peers: 1 } as const;
 
@@ -35,7 +35,7 @@ function appOf(source: string) {
   edit(source);
   const defaults = { directory, machine: module, restart: false, durability: "process" } as const;
   const start = (options: SupervisorOptions = {}) => startCluster({ ...defaults, ...options });
-  return { module, edit, start };
+  return { module, edit, start, forgetCode: () => forgetCode(directory) };
 }
 
 async function paid(starting: Promise<Supervisor>): Promise<Supervisor> {
@@ -56,10 +56,11 @@ async function totalsOf(supervisor: Supervisor, peers = supervisor.peers): Promi
 }
 
 test.each([inMemory, durable])(
-  "an edit after a kill is refused until the previous code has stopped (%o)",
+  "without kept code, an edit after a kill is refused until the previous code has stopped (%o)",
   async (of) => {
-    const { edit, start } = appOf(of(0));
+    const { edit, start, forgetCode } = appOf(of(0));
     await kill(await paid(start(NO_SNAPSHOTS)));
+    forgetCode();
     edit(of(10));
     expect(await raftError(start())).toMatchObject({
       code: "ERR_MACHINE_MODULE",
@@ -72,12 +73,13 @@ test.each([inMemory, durable])(
   },
 );
 
-test("an edit of an import after a kill is refused", async () => {
-  const { module, start } = appOf('export { default } from "./rules.mjs";');
+test("without kept code, an edit of an import after a kill is refused", async () => {
+  const { module, start, forgetCode } = appOf('export { default } from "./rules.mjs";');
   const editRules = (fee: number) => writeFileSync(join(dirname(module), "rules.mjs"), inMemory(fee));
   const options = { ...ONE, reuseThreads: false };
   editRules(0);
   await kill(await paid(start(options)));
+  forgetCode();
   editRules(10);
   expect((await raftError(start(options))).message).toMatch(/imports has changed/);
   editRules(0);
@@ -121,8 +123,9 @@ test.each([
 });
 
 test("changed options are named, and a higher version may replay the commands", async () => {
-  const { module, edit, start } = appOf(inMemory(0));
+  const { module, edit, start, forgetCode } = appOf(inMemory(0));
   await kill(await paid(start({ ...ONE, ...NO_SNAPSHOTS })));
+  forgetCode();
   const changed = { ...ONE, machine: { module, options: { colour: "red" } } };
   expect((await raftError(start(changed))).message).toMatch(/the options of the state machine have changed/);
   edit(inMemory(0).replace("total = 0;", "total = 0; version = 1; appliesSince = 0;"));
@@ -144,7 +147,7 @@ test.each(["stop", "kill"])("one start with checkReplay: false accepts that code
 });
 
 test.each(["has", "lacks"])("a minority that %s the old commands gets the others' state", async (what) => {
-  const { edit, start } = appOf(inMemory(0));
+  const { edit, start, forgetCode } = appOf(inMemory(0));
   const first = await start(NO_SNAPSHOTS);
   await totalsOf(first);
   const [behind, ...others] = first.peers;
@@ -153,6 +156,7 @@ test.each(["has", "lacks"])("a minority that %s the old commands gets the others
   await totalsOf(first, what === "lacks" ? others : first.peers);
   for (const peer of others) await peer.snapshot();
   await kill(first);
+  forgetCode();
   edit(inMemory(10));
   const second = await start();
   await allUp(second);

@@ -6,16 +6,17 @@ import { restore } from "../../src/index.ts";
 import { declarationOf } from "../../src/machine/release/versions.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
-import { balanceOf, deploy, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
+import { balanceOf, deploy, forgetCode, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
 
 const ONE = { peers: 1 } as const;
 
-/** A directory in which a release has accepted these payments, and was killed before any snapshot. */
+/** A directory in which a release has accepted these payments, and was killed before any snapshot. It lacks their code. */
 async function killedAfter(release: Release, payments: number[], options = {}): Promise<string> {
   const directory = temporaryFolder();
   const supervisor = await deploy(directory, release, { snapshotEvery: 0, ...options });
   await pay(supervisor, ...payments);
   await kill(supervisor);
+  forgetCode(directory);
   return directory;
 }
 
@@ -140,6 +141,7 @@ describe("with appliesSince", () => {
     const second = await deploy(directory, { version: 2, appliesSince: 1 }, { ...ONE, snapshotEvery: 0 });
     await pay(second, 100);
     await kill(second);
+    forgetCode(directory);
     const { message } = await raftError(deploy(directory, { version: 3, appliesSince: 3 }, ONE));
     expect(message).toMatch(/set appliesSince = 1/);
   });
@@ -229,7 +231,7 @@ describe("with appliesSince", () => {
     }
   });
 
-  test("one peer that lags refuses the start, even if the commands are only in the others' logs", async () => {
+  test("one peer that lags needs the previous code, even if the commands are only in the others' logs", async () => {
     const directory = temporaryFolder();
     const first = await deploy(directory, { version: 1 });
     await balanceOf(first);
@@ -242,8 +244,10 @@ describe("with appliesSince", () => {
       await peer.snapshot();
     }
     await first.stop();
-    const { message } = await raftError(deploy(directory, { version: 2, appliesSince: 2 }));
+    const next = { version: 2, appliesSince: 2 };
+    const { message } = await raftError(deploy(directory, next, { snapshotEvery: 0 }));
     expect(message).toMatch(/p1 has commands of version 1/);
+    expect(await balanceOf(await deploy(directory, next))).toMatchObject({ total: 99 });
   });
 
   test("a new peer and a backup need no rules that a start does not need", async () => {

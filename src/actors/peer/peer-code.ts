@@ -1,10 +1,12 @@
 import { errorData } from "../../base/errors/error-data.ts";
+import { RaftError } from "../../base/errors/errors.ts";
 import { CodeKeeper } from "../../cluster/deploy/kept/code-keeper.ts";
 import { type LoadedMachine, loadMachine } from "../../cluster/replica/load-machine.ts";
 import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import type { KeptModules } from "../../machine/loading/kept-modules.ts";
 import { ModuleRecorder } from "../../machine/loading/module-recorder.ts";
 import { serveModules } from "../../machine/loading/serve-modules.ts";
+import { versionNumber } from "../../machine/release/version-number.ts";
 import type { Declaration } from "../../machine/release/versions.ts";
 import type { PeerData, PeerEvent } from "../shared/protocol.ts";
 
@@ -37,6 +39,11 @@ export async function loadCode(
   });
   const loaded = await load();
   hasLoaded = true;
+  const version = versionNumber(loaded.machine.version);
+  if (version !== spec.kept.version) {
+    const problem = `it had version ${spec.kept.version}, but an outside input now gives it version ${version}`;
+    throw new RaftError("ERR_MACHINE_MODULE", problem);
+  }
   return { ...loaded, modules: spec.kept.modules };
 }
 

@@ -32,6 +32,8 @@ export interface KeptCode {
   readonly root: string;
   /** The `hashOfCode` with which they have accepted commands. */
   readonly code: string;
+  /** The version under which they have done so. */
+  readonly version: number;
 }
 
 /** The root of a module's project: the folder of the nearest package.json, or else its own. */

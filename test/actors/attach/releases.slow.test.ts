@@ -46,10 +46,10 @@ test("without appliesSince, another version attaches only once the owner has not
 });
 
 /** Attaches a release, and collects its warnings. */
-async function attachWarned(directory: string, release: Release, peers = 1) {
+async function attachWarned(directory: string, release: Release, peers = 1, options = {}) {
   const warnings: string[] = [];
   const logger = { debug() {}, info() {}, warn: (text: unknown) => void warnings.push(String(text)), error() {} };
-  return { next: await share(directory, { peers, machine: walletOf(release), logger }), warnings };
+  return { next: await share(directory, { peers, machine: walletOf(release), logger, ...options }), warnings };
 }
 
 test.each([false, true])("an admitted release takes over after further commands (durable: %s)", async (durable) => {
@@ -117,7 +117,7 @@ test("a release that cannot replay them gets its snapshot even with snapshotEver
 async function takeOverWithoutAutomaticSnapshots(appliesSince: number) {
   const directory = await newDirectory();
   const owner = await share(directory, { peers: 1, machine: walletOf({ version: 1 }), snapshotEvery: 0 });
-  const { next, warnings } = await attachWarned(directory, { version: 2, appliesSince });
+  const { next, warnings } = await attachWarned(directory, { version: 2, appliesSince }, 1, { snapshotEvery: 0 });
   await owner.propose(100, PATIENT);
   await owner.stop();
   const { total } = await next.query<Balance>(null, PATIENT);

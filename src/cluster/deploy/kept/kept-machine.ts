@@ -36,5 +36,12 @@ export function findKeptMachine(previous: PreviousCode, today: MachineSpec): Kep
   if (at < 0) return unusable("its options had a value that has changed, and only their numbers and booleans are kept");
   const root = rootOf(today.module);
   const module = pathToFileURL(resolve(root, modules.entry)).href;
-  return { machine: { module, options: candidates[at], kept: { modules, root, code: previous.code } }, changed };
+  return {
+    machine: {
+      module,
+      options: candidates[at],
+      kept: { modules, root, code: previous.code, version: previous.version },
+    },
+    changed,
+  };
 }
