@@ -19,7 +19,7 @@ const UNITS = {
   "actors/supervision/healing": "scrubber verdict",
   "cluster/client": `alarm channel leaders numbered proposer watch`,
   machine: `apply contract msgpack overlay rows sessions snapshot-content`,
-  "cluster/deploy": "kind-check replay-check result-digest",
+  "cluster/deploy": "evidence-file kind-check replay-check result-digest",
   "cluster/replica": `durable-state incoming-state snapshotter unusable-snapshots`,
   storage: "changed-in-use contradictions memory opened-twice packed-table replacement",
   "storage/backup": "checked-backups malformed-backups",

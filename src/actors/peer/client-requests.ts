@@ -38,7 +38,7 @@ interface ClientRequestsOptions {
   /** The timestamp for the next entry. */
   readonly stamp: () => number;
   readonly policy: RequestPolicy;
-  /** See `ReplayCheck.holdsCommands`. */
+  /** See `ReplayCheck.isPending`. */
   readonly holdsCommands: () => boolean;
   /** Tells the clients of a change of leader, so that they know it before they get a refusal. */
   readonly announceLeader: () => void;

@@ -1,3 +1,4 @@
+import type { Evidence } from "../../cluster/deploy/evidence.ts";
 import type { OneState } from "../../cluster/deploy/one-state.ts";
 import type { Parent } from "../../cluster/threads/parent.ts";
 import type { LogEnd } from "../../raft/log-end.ts";
@@ -16,6 +17,8 @@ export class Control {
   readonly started = this.#started.promise;
   /** Set when `started` resolves. */
   oneState: OneState | undefined;
+  /** The other peers' evidence. Set when `started` resolves. */
+  evidence: readonly Evidence[] = [];
   minLogToCampaign: LogEnd | undefined;
   lastRoster: (PeerControl & { kind: "roster" }) | undefined;
   /** Set when the peer runs. Earlier messages are dropped. */
@@ -29,6 +32,7 @@ export class Control {
     if (message.kind === "roster") this.lastRoster = message;
     if (message.kind === "enable-network") {
       this.oneState = message.oneState;
+      this.evidence = message.evidence ?? [];
       this.#started.resolve(message.previous);
     } else if (message.kind === "min-log-to-campaign") this.minLogToCampaign = message.minLog;
     else this.onMessage?.(message);

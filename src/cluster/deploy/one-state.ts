@@ -75,6 +75,11 @@ function mayReplayOtherwise(release: Release, from: StoredVersions, logs: readon
   return logs.some(({ runs }) => runs.some(({ lastCommand }) => lastCommand > indexOf(from)));
 }
 
+/** Whether a start has accepted other results while this store was absent. Its evidence then has the former ones. */
+export function hasMissedAcceptance(store: StoredVersions, stores: readonly StoredVersions[]): boolean {
+  return precedesAcceptance(store, stores) && !precedesAcceptance(store, [store]);
+}
+
 function precedesAcceptance(store: StoredVersions, logs: readonly StoredVersions[]): boolean {
   return logs.some(({ runs }) =>
     runs.some(({ index, mark }) => typeof mark === "object" && mark.accepts && index > indexOf(store)),

@@ -4,8 +4,9 @@ import type { PeerId } from "../../raft/message.ts";
 import { admit, type PreviousCode, previousCodeOf } from "./admit.ts";
 import type { DeployChecks } from "./checks.ts";
 import { findOtherCode, leftOutError } from "./code-check.ts";
+import type { Evidence } from "./evidence.ts";
 import type { Obstacle } from "./obstacle.ts";
-import { type OneState, oneStateFor, sourceOf, withStateOf } from "./one-state.ts";
+import { hasMissedAcceptance, type OneState, oneStateFor, sourceOf, withStateOf } from "./one-state.ts";
 import type { VersionReport } from "./stored-versions.ts";
 import { replaysVersion, type StoredVersions } from "./version-check.ts";
 
@@ -29,6 +30,8 @@ export class VersionAdmission {
   readonly #warn: (warning: RaftError) => void;
   /** The stores as they were at the start. */
   readonly #stores = new Map<PeerId, StoredVersions>();
+  /** The evidence that those stores had. */
+  readonly #evidence = new Map<PeerId, Evidence | undefined>();
   /** What each peer's latest thread has found. */
   readonly #latest = new Map<PeerId, { readonly store: StoredVersions; readonly code: string }>();
   /** Decided for a peer's first thread. A later one may find a state that this start has written. */
@@ -74,7 +77,7 @@ export class VersionAdmission {
   }
 
   /** @param report undefined for a built-in state machine. */
-  opened(name: PeerId, report: VersionReport | undefined, isVoter: boolean): void {
+  opened(name: PeerId, report: VersionReport | undefined, isVoter: boolean, evidence?: Evidence): void {
     if (report === undefined) return;
     const { machine, state, runs, names, lastTerm, kept } = report;
     const store = { name, state, runs, names, lastTerm, kept, catchesUp: isVoter };
@@ -83,6 +86,7 @@ export class VersionAdmission {
     this.#machine = machine;
     this.#hasMap = report.hasMap === true;
     this.#stores.set(name, store);
+    this.#evidence.set(name, evidence);
   }
 
   /**
@@ -113,6 +117,13 @@ export class VersionAdmission {
   /** Call it after `admit`. Undefined for a built-in state machine, and if no voter's store had opened at the start. */
   oneStateOf(name: PeerId): OneState | undefined {
     return this.#oneStates.get(name);
+  }
+
+  /** The evidence that the other peers had at the start, which binds this peer's replay too. Call it after `admit`. */
+  evidenceFor(name: PeerId): Evidence[] {
+    const stores = [...this.#stores.values()];
+    const witnesses = stores.filter((store) => store.name !== name && !hasMissedAcceptance(store, stores));
+    return witnesses.flatMap((store) => this.#evidence.get(store.name) ?? []);
   }
 
   #admitCluster(machine: Declaration, voters: number, checks: DeployChecks): number {

@@ -2,13 +2,16 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { DriverOptions } from "../../../src/actors/peer/driver.ts";
-import type { Evidence } from "../../../src/cluster/deploy/replay/evidence-file.ts";
+import type { Evidence } from "../../../src/cluster/deploy/evidence.ts";
+import { mergeRecords } from "../../../src/cluster/deploy/replay/records.ts";
+import type { EvidenceOptions } from "../../../src/cluster/deploy/replay/replay-check.ts";
+import { currentEnvironment } from "../../../src/cluster/deploy/replay/replay-difference.ts";
 import type { SupervisorOptions } from "../../../src/index.ts";
 import { withCode } from "../../../src/machine/release/code-hash.ts";
 import { MemoryDisk } from "../../../src/storage/memory.ts";
 import { kill } from "../../machine/fixtures/releases.ts";
 import { allUp, PATIENT, Recorder, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
-import { CLIENT, onePeer, propose } from "../fixtures/one-peer.ts";
+import { CLIENT, onePeer, propose, query } from "../fixtures/one-peer.ts";
 
 const MIB = 1 << 20;
 
@@ -140,17 +143,21 @@ describe("an idle peer", () => {
     expect(count()).toBe(expected + 1);
   });
 
-  test("takes none before its replay is confirmed", () => {
+  test("takes none before its replay is confirmed, nor a requested one, and answers no query", () => {
     const disk = new MemoryDisk();
-    let found: Evidence | undefined;
-    const first = start({ disk, evidence: { found, write: (evidence) => (found = evidence) } });
+    let own: Evidence | undefined;
+    const write: EvidenceOptions["write"] = (records) => {
+      own = { ...mergeRecords(own ?? records, records, 0), environment: currentEnvironment() };
+      return true;
+    };
+    const first = start({ disk, evidence: { others: [], write, close() {} } });
     first.command();
     first.command();
     first.driver.recordEvidence();
     const last = first.driver.lastApplied;
-    const { driver, deliver, time, count } = start({
+    const { driver, deliver, time, count, replies } = start({
       disk,
-      evidence: { found, write() {} },
+      evidence: { own, others: [], write, close() {} },
       minLogToCampaign: () => ({ lastTerm: 9, lastIndex: 9 }),
     });
     const heartbeats = (leaderCommit: number) => {
@@ -162,7 +169,11 @@ describe("an idle peer", () => {
       return [driver.lastApplied, count()];
     };
     expect(heartbeats(last - 1)).toEqual([last - 1, 0]);
-    expect(heartbeats(last)).toEqual([last, 1]);
+    driver.requestSnapshot();
+    driver.request(CLIENT, query(1, [null], { consistency: "local" }));
+    const isAnswered = () => replies.some(({ kind }) => kind === "answers");
+    expect([heartbeats(last - 1), isAnswered(), driver.isBusy]).toEqual([[last - 1, 0], false, false]);
+    expect([heartbeats(last), isAnswered()]).toEqual([[last, 1], true]);
   });
 });
 

@@ -1,9 +1,12 @@
+import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { Supervisor, type SupervisorOptions } from "../../../src/index.ts";
 import { spawnCluster } from "../../../src/tools/testing/cluster.ts";
 import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";
+import { compiled, published } from "../../built/compiled.ts";
 
 const CAUSE = /gives other results than the earlier run.*start once with checkReplay: false/;
 
@@ -42,6 +45,48 @@ test("peers whose replay differs stop and are not replaced, and the previous cod
   await (await startCluster(options)).stop();
   double();
   expect(await countOf(options)).toBe(3);
+});
+
+test("results that were acknowledged just before a SIGKILL bind all peers", async () => {
+  const fee = join(temporaryFolder(), "fee");
+  const module = pathToFileURL(compiled("test/cluster/deploy/fixtures/fee-account.ts")).href;
+  const options = { directory: temporaryFolder(), machine: { module, options: fee }, peers: 3 };
+  writeFileSync(fee, "1");
+  const program = published("test/cluster/deploy/fixtures/killed-depositor.ts");
+  const killed = spawnSync(process.execPath, [program, JSON.stringify({ ...options, snapshotEvery: 0 })]);
+  expect([killed.signal, String(killed.stdout), String(killed.stderr)]).toEqual(["SIGKILL", "[99,198]", ""]);
+
+  writeFileSync(fee, "10");
+  // A snapshot is due at once, and would keep the wrong total.
+  const changed = await startCluster({ ...options, snapshotEvery: 1 });
+  const early = raftError(changed.query(null, { timeoutMs: 500 }));
+  const states = () => Promise.all(changed.peers.map(async (peer) => (await peer.status()).state));
+  await expect.poll(async () => (await states()).filter((state) => state === "given-up").length).toBeGreaterThan(1);
+  await early;
+  expect((await raftError(changed.query(null, { timeoutMs: 50 }))).message).toMatch(CAUSE);
+  await changed.stop();
+
+  writeFileSync(fee, "1");
+  expect(await countOf(options)).toBe(198);
+});
+
+test("the evidence of a peer whose snapshot has the commands still binds those that replay them", async () => {
+  const { options, double, undo } = await counted(3);
+  const first = await startCluster({ ...options, snapshotEvery: 0 });
+  await allUp(first);
+  const [witness, ...others] = first.peers;
+  const { index: minIndex } = await first.propose(null, PATIENT);
+  await witness?.query(null, { ...PATIENT, consistency: "local", minIndex });
+  await witness?.snapshot();
+  await first.stop();
+  for (const { id } of others) rmSync(join(options.directory, id, "evidence"));
+  double();
+  const changed = await startCluster({ ...options, snapshotEvery: 0 });
+  const states = () => Promise.all(changed.peers.map(async (peer) => (await peer.status()).state));
+  await expect.poll(states).toEqual(["up", "given-up", "given-up"]);
+  await changed.stop();
+  undo();
+  expect(await countOf(options)).toBe(4);
 });
 
 test.each([false, true])("a command that the failing peer holds gets the cause (attach: %s)", async (attach) => {
@@ -83,7 +128,7 @@ test("a higher version that refuses an acknowledged command takes no new one, an
 test("damaged evidence proves nothing", async () => {
   const { options, double } = await counted(1);
   const file = join(options.directory, "p1", "evidence");
-  writeFileSync(file, readFileSync(file, "utf8").replace('"results": ', '"results": 0, "other": '));
+  writeFileSync(file, readFileSync(file, "latin1").replace('"node": ', '"Node": '), "latin1");
   double();
   expect(await countOf(options)).toBe(6);
 });

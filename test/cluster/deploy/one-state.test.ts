@@ -57,6 +57,22 @@ describe("the decision", () => {
     expect(open("p1", stored(60))).toBe(0);
   });
 
+  it("shares the evidence of the starting peers, unless a start has accepted other results without them", () => {
+    const sharedWithFirst = (...reports: VersionReport[]) => {
+      const admission = new VersionAdmission(() => {});
+      const environment = { timeZone: "UTC", locale: "en", node: "v26" };
+      const open = (report: VersionReport, first: number) =>
+        admission.opened(`p${first}`, report, true, { first, words: new Int32Array(), environment });
+      reports.forEach(open);
+      admission.admit("p0", 3, checksOf(true));
+      open(stored(40, { code: "old" }), 3);
+      return admission.evidenceFor("p0").map(({ first }) => first);
+    };
+    const [plain, accepting] = [stored(40, { code: "old" }), stored(40, { code: "old", acceptedAt: 51 })];
+    expect(sharedWithFirst(plain, plain, plain)).toEqual([1, 2]);
+    expect(sharedWithFirst(accepting, plain, accepting)).toEqual([2]);
+  });
+
   describe.for([{ isDurable: false }, { isDurable: true }])("with the same hash and isDurable: $isDurable", (kind) => {
     const storesAt = (...indexes: number[]) => indexes.map((index) => stored(index, { code: "old", ...kind }));
 

@@ -20,6 +20,7 @@ test("a cluster.json that is damaged while its spares are written is written aga
   vi.mocked(writeBesideStore).mockImplementationOnce((folder, name, text) => {
     writeFileSync(join(folder, name), text);
     writeFileSync(file, "{");
+    return true;
   });
   await directory.write({ ...identity, began: ["p1"] });
   expect(readFileSync(file, "utf8")).toBe("{");

@@ -63,7 +63,7 @@ export interface PeerLifecycleOptions {
   readonly firstElection: Pick<FirstElection, "opened" | "minLogToCampaign">;
   /** Resolves once every store has opened or failed, and the start goes on with this release. A rejection refuses it. */
   readonly mayJoin: Promise<void>;
-  readonly versions: Pick<VersionAdmission, "opened" | "admit" | "oneStateOf">;
+  readonly versions: Pick<VersionAdmission, "opened" | "admit" | "oneStateOf" | "evidenceFor">;
   /** The `workerData` for a new thread, without the fields that differ from thread to thread. */
   readonly data: () => Omit<
     PeerThreadOptions["data"],
@@ -483,7 +483,7 @@ export class PeerLifecycle {
       case "opened":
         this.#step({ kind: "progress", phase: "opened" });
         thread.incarnation = event.incarnation;
-        this.#options.versions.opened(id, event.versions, event.end !== undefined);
+        this.#options.versions.opened(id, event.versions, event.end !== undefined, event.evidence);
         this.#options.firstElection.opened(id, event.end);
         this.#join(thread, event.voters);
         break;
@@ -522,7 +522,8 @@ export class PeerLifecycle {
       this.#hasJoined = true;
       preloads.haveWorked();
       this.sendMinLogToCampaign();
-      thread.send({ kind: "enable-network", previous, oneState: versions.oneStateOf(id) });
+      const evidence = versions.evidenceFor(id);
+      thread.send({ kind: "enable-network", previous, oneState: versions.oneStateOf(id), evidence });
     };
     const fail = (error: unknown) => {
       thread.error =

@@ -1,10 +1,12 @@
 import { unlessThrown } from "../../../base/errors/thrown.ts";
-import { mix } from "../../../machine/result-hash.ts";
 import type { ApplyContext } from "../../../machine/state-machine.ts";
 import type { Log } from "../../../raft/log.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Evidence } from "./evidence-file.ts";
-import { currentEnvironment, failureDifference, replayDifference } from "./replay-difference.ts";
+import type { Evidence, Records } from "../evidence.ts";
+import type { FoundEvidence } from "./evidence-file.ts";
+import { agree, type EntryId, hasDigest, lastOf, outcomeIn, packOutcome, RecordBuffer } from "./records.ts";
+import { replayDifference } from "./replay-difference.ts";
+import { replaysSummed, SummedCheck } from "./summed-check.ts";
 
 /*
  * A peer rebuilds its state by replaying the log from its snapshot, and Raft assumes that the replay repeats the first
@@ -15,84 +17,88 @@ import { currentEnvironment, failureDifference, replayDifference } from "./repla
  * 3. p1 restores 100 from its snapshot. p2 replays entry 50, and has 99.
  *
  * Comparing the peers with each other is not enough, since peers that all replay entry 50 agree on 99. The hash of the
- * code misses packages and the time zone. So each peer compares its replay with its own earlier run, and ends if they
- * differ.
+ * code misses packages and the time zone. So each peer compares its replay with the earlier run, and ends if they differ.
  *
- * The evidence is the sum of a digest of each result with its index, from the last snapshot on. Only the commands of the
- * machine's own version count, since a later version may answer old commands differently. But those must succeed or throw
- * as they did, so a second sum covers the indexes of all commands that threw.
+ * The evidence is a record of each command's outcome. A later version may answer old commands differently, so those only
+ * have to succeed or throw as they did. A peer writes its records before it sends a result or an answer, and otherwise
+ * within a second. After a kill, only the former leader may have the last ones. So every peer gets the evidence of all
+ * that start with it, and checks itself without waiting for any of them. That is why the evidence is not one sum: the
+ * peers replay from different snapshots.
  *
- * The evidence is written a second after a command of the machine's own version, at each snapshot, and at a stop. The
- * file is not flushed, so it counts only for the same store and snapshot, and only if its last entry is in the log with
- * the same term and time.
+ * A peer's own record of a command decides. Without one, the replay must agree with one of the others' records. These
+ * contradict each other only if the peers have differed before, and then no replay could satisfy them all.
  *
- * Invariant: until the comparison, the peer takes no automatic snapshot and keeps the evidence. So after a difference the
- * previous code can still rebuild the state from the same snapshot, and confirm the result.
+ * Invariant: until its replay has passed the last record, a peer takes no snapshot, admits no command, answers no query
+ * from a replayed state, and writes no evidence. So after a difference nobody has seen the wrong state, and the previous
+ * code can still rebuild the right one from the same snapshot.
  */
 
-/** How long after a command its result is recorded, in milliseconds. */
+/** How long after a command its result is recorded, if no reply depends on it, in milliseconds. */
 const RECORD_AFTER_MS = 1_000;
 
 /** What a peer's thread provides for the check. */
-export interface EvidenceOptions {
-  /** What the peer's last run has left. */
-  readonly found: Evidence | undefined;
-  readonly write: (evidence: Evidence) => void;
+export interface EvidenceOptions extends FoundEvidence {
+  /** The evidence that the other peers had at the start of the cluster. */
+  readonly others: readonly Evidence[];
+  /**
+   * See `EvidenceWriter.write`.
+   * @param mustWait whether to block while the peer may not use its directory.
+   * @returns false if it has not tried for that reason.
+   */
+  readonly write: (records: Records, base: number, mustWait: boolean) => boolean;
+  readonly close: () => void;
 }
 
 export interface ReplayCheckOptions extends EvidenceOptions {
   readonly id: string;
   /** A replica that has been started from the store, and has applied nothing. */
   readonly replica: Replica;
-  readonly log: Pick<Log, "lastIndex" | "termAt" | "batchesFrom">;
-}
-
-/** The sums of this run up to an entry. The digest of a range of entries is the difference of two sums. */
-interface Sums {
-  readonly index: number;
-  readonly results: number;
-  readonly failures: number;
+  readonly raft: { readonly currentTerm: number; readonly log: Pick<Log, "lastIndex" | "termAt" | "batchesFrom"> };
 }
 
 /** Records evidence of what a state machine in memory has computed, and compares the next replay with that evidence. */
 export class ReplayCheck {
   readonly #options: ReplayCheckOptions;
-  /** The evidence that the replay has yet to reach. */
-  #expected: Evidence | undefined;
-  #results = 0;
-  #failures = 0;
-  /** The sums at the last entry of the durable snapshot, and of the snapshot in progress. */
-  #base: Sums;
-  #nextBase = this.#sumsAt(0);
+  #summed: SummedCheck | undefined;
+  /** The last entry that any evidence covers. */
+  readonly #lastExpected: number;
+  #isPending: boolean;
+  /** The last entry of the durable snapshot. */
+  #base: number;
   /** The term of the last command, and whether its version mark has a hash. */
   #term = { number: -1, hasHash: false };
-  /** The last command whose result counts. */
-  #lastCommand = 0;
-  /** The last entry that the evidence on disk covers. */
-  #recorded = 0;
+  readonly #unwritten = new RecordBuffer();
+  /**
+   * Whether this peer has served a client, or applied a command of the current term. Until then the start may yet fail
+   * on the other peers. This one may have replayed a command that nobody has a record of, and a record of that outcome
+   * would bar the return to the previous code.
+   */
+  #isInService = false;
   #recordAt = Number.POSITIVE_INFINITY;
 
   constructor(options: ReplayCheckOptions) {
-    const { found, replica } = options;
+    const { id, own, others, summed, replica, raft } = options;
     this.#options = options;
-    this.#base = this.#sumsAt(replica.lastApplied);
+    this.#base = replica.lastApplied;
     // If the log cannot be read, the replay reports that.
-    if (found !== undefined && unlessThrown(() => this.#isReplayed(found))) this.#expected = found;
-  }
-
-  /** Whether automatic snapshots must wait, since one would make the state of a wrong replay permanent. */
-  get holdsSnapshots(): boolean {
-    return this.#expected !== undefined;
+    if (summed !== undefined && unlessThrown(() => replaysSummed(summed, replica, raft.log))) {
+      this.#summed = new SummedCheck(id, replica, summed);
+    }
+    this.#lastExpected = Math.max(this.#summed?.index ?? 0, own ? lastOf(own) : 0, ...others.map(lastOf));
+    this.#isPending = this.#lastExpected > this.#base;
   }
 
   /**
-   * Whether a leader must hold new commands until the comparison. One of a higher version would bar the return to the
-   * previous code.
+   * Whether the replay has yet to pass the evidence. Snapshots must wait, since one would make a wrong state permanent.
+   * So must new commands, since one of a higher version would bar the return to the previous code.
    */
-  get holdsCommands(): boolean {
-    const { replica, log } = this.#options;
-    const expected = this.#expected;
-    return expected !== undefined && expected.version < replica.declaration.version && expected.index <= log.lastIndex;
+  get isPending(): boolean {
+    return this.#isPending;
+  }
+
+  /** Whether queries must wait. A state may be wrong long before a result shows it. */
+  get holdsQueries(): boolean {
+    return this.#isPending && this.#options.replica.lastApplied > this.#base;
   }
 
   /** When `continue` must be called. */
@@ -100,89 +106,96 @@ export class ReplayCheck {
     return this.#recordAt;
   }
 
-  /** @param digest the `digestOutcome` of the command. */
+  /**
+   * @param digest the `digestOutcome` of the command.
+   * @throws RaftError `ERR_MACHINE_MODULE` if the outcome differs from the evidence. The peer must end.
+   */
   executed(digest: number, hasThrown: boolean, { index, term, version }: ApplyContext): void {
-    const { replica } = this.#options;
+    const { replica, raft } = this.#options;
     if (term !== this.#term.number) this.#term = { number: term, hasHash: replica.applied.commandCode !== undefined };
     // A mark without a hash is of an earlier build, which has tolerated commands that cannot be repeated exactly.
     if (!this.#term.hasHash) return;
-    if (hasThrown) this.#failures = (this.#failures + mix(mix(0, index), index)) | 0;
-    if (version !== replica.declaration.version) return;
-    this.#results = (this.#results + mix(mix(0, index), digest)) | 0;
-    this.#lastCommand = index;
+    const counted = version === replica.declaration.version ? digest : undefined;
+    this.#summed?.executed(index, hasThrown, counted);
+    const entry = { index, term, time: replica.lastTime };
+    const outcome = packOutcome(hasThrown, counted);
+    const recorded = index <= this.#lastExpected ? this.#compare(entry, outcome, version) : undefined;
+    // A write covers consecutive entries, so it repeats the records that lie between new ones.
+    if (recorded === undefined || !this.#unwritten.isEmpty) this.#unwritten.add(entry, recorded ?? outcome);
+    this.#isInService ||= term === raft.currentTerm;
   }
 
   /** @throws RaftError `ERR_MACHINE_MODULE` if the replay has differed. The peer must end. */
   applied(index: number): void {
-    if (index === this.#expected?.index) this.#compare(this.#expected);
+    if (index === this.#summed?.index) {
+      this.#summed.compare();
+      this.#summed = undefined;
+    }
+    // Evidence beyond the end of the log is of entries that were lost.
+    if (this.#isPending) this.#isPending = index < Math.min(this.#lastExpected, this.#options.raft.log.lastIndex);
   }
 
-  /** Call it when the state is frozen for a snapshot. */
-  snapshotBegun(): void {
-    this.#nextBase = this.#sumsAt(this.#options.replica.lastApplied);
-  }
-
-  /** Call it when a snapshot is durable. The next replay begins after it, so the evidence on disk is stale. */
+  /** Call it when a snapshot is durable. */
   snapshotSaved(index: number, installed: boolean): void {
-    if (installed) {
-      this.#base = this.#sumsAt(index);
-      this.#expected = undefined;
-    } else if (index === this.#nextBase.index) this.#base = this.#nextBase;
-    if (!this.holdsSnapshots) this.#record();
+    this.#base = index;
+    if (!installed) return;
+    // No client has got these results from this peer, and the next record may be far ahead.
+    this.#unwritten.clear();
+    this.#recordAt = Number.POSITIVE_INFINITY;
+    this.#summed = undefined;
+    this.#isPending &&= index < this.#lastExpected;
+  }
+
+  /** Records the results. Call it before a client gets a result or an answer, which may depend on any of them. */
+  acknowledge(): void {
+    if (this.#isPending) return;
+    this.#isInService = true;
+    if (this.#hasUnwritten) this.#record(true);
   }
 
   /** Records the results if that is due. Call it when the applied entries have been saved. */
   continue(now: number): void {
-    if (now >= this.#recordAt) this.#record();
-    if (this.#hasUnrecorded) this.#recordAt = Math.min(this.#recordAt, now + RECORD_AFTER_MS);
+    if (now >= this.#recordAt) this.#record(false);
+    if (this.#hasUnwritten) this.#recordAt = Math.min(this.#recordAt, now + RECORD_AFTER_MS);
   }
 
-  /** Records the results at a clean stop. */
+  /** Records the results at a clean stop, and closes the file. */
   stop(): void {
-    if (this.#hasUnrecorded) this.#record();
+    if (this.#hasUnwritten) this.#record(false);
+    this.#options.close();
   }
 
-  #sumsAt(index: number): Sums {
-    return { index, results: this.#results, failures: this.#failures };
+  get #hasUnwritten(): boolean {
+    return this.#isInService && !this.#isPending && !this.#unwritten.isEmpty;
   }
 
-  get #hasUnrecorded(): boolean {
-    return !this.holdsSnapshots && this.#lastCommand > this.#recorded;
-  }
-
-  /** Whether this run replays the entries of the evidence: from the same snapshot, and in the same log. */
-  #isReplayed({ version, failures, base, index, term, time }: Evidence): boolean {
-    const { replica, log } = this.#options;
-    const own = replica.declaration.version;
-    const isComparable = version === own || (version < own && failures !== undefined);
-    if (!isComparable || base !== this.#base.index || index <= base) return false;
-    return log.termAt(index) === term && log.batchesFrom(index, 1)[0]?.time === time;
-  }
-
-  #compare(expected: Evidence): void {
-    const { id, replica } = this.#options;
-    const { version } = replica.declaration;
-    // A leader may have overwritten the entry since the start, if the other peers had lost it.
-    const isSameLog = replica.lastTime === expected.time;
-    const hasOtherFailures = this.#failures !== (expected.failures ?? this.#failures);
-    if (isSameLog && version > expected.version) {
-      if (hasOtherFailures) throw failureDifference(id, expected, version);
-    } else if (isSameLog && this.#lastCommand > 0) {
-      if (hasOtherFailures || this.#results !== expected.results) throw replayDifference(id, expected);
+  /**
+   * @param version the version that has accepted the command.
+   * @returns this peer's own record of the entry, if it has one.
+   */
+  #compare(entry: EntryId, outcome: number, version: number): number | undefined {
+    const { id, own, others, replica } = this.#options;
+    const ownOutcome = own && comparableIn(own, entry, outcome);
+    let contradicting: Evidence | undefined;
+    for (const evidence of own !== undefined && ownOutcome !== undefined ? [own] : others) {
+      const recorded = comparableIn(evidence, entry, outcome);
+      if (recorded === undefined) continue;
+      if (agree(recorded, outcome)) return ownOutcome;
+      contradicting = evidence;
     }
-    this.#expected = undefined;
-    // A requested snapshot may have made the evidence on disk stale.
-    if (isSameLog && expected.base === this.#base.index) this.#recorded = expected.index;
+    if (contradicting === undefined) return undefined;
+    const replayed = { base: this.#base, index: entry.index, version, environment: contradicting.environment };
+    throw replayDifference(id, replayed, replica.declaration.version);
   }
 
-  #record(): void {
-    const { replica, log, write } = this.#options;
-    const { lastApplied: index, lastTime: time, declaration } = replica;
-    this.#recorded = index;
+  #record(mustWait: boolean): void {
     this.#recordAt = Number.POSITIVE_INFINITY;
-    const entries = { base: this.#base.index, index, term: log.termAt(index) ?? 0, time };
-    const results = (this.#results - this.#base.results) | 0;
-    const failures = (this.#failures - this.#base.failures) | 0;
-    write({ version: declaration.version, ...entries, results, failures, environment: currentEnvironment() });
+    if (this.#options.write(this.#unwritten.records, this.#base, mustWait)) this.#unwritten.clear();
   }
+}
+
+/** The recorded outcome of an entry. What a later version has made of a command does not bind the command's own version. */
+function comparableIn(records: Records, entry: EntryId, outcome: number): number | undefined {
+  const recorded = outcomeIn(records, entry);
+  return recorded !== undefined && (hasDigest(recorded) || !hasDigest(outcome)) ? recorded : undefined;
 }

@@ -1,7 +1,15 @@
 import { RaftError } from "../../../base/errors/errors.ts";
 import { unlessThrown } from "../../../base/errors/thrown.ts";
 import { OTHER_CODE_ADVICE } from "../advice.ts";
-import type { Environment, Evidence } from "./evidence-file.ts";
+import type { Environment } from "../evidence.ts";
+
+/** The entries after `base` up to `index`, with the version and the environment of their earlier run. */
+interface Replayed {
+  readonly base: number;
+  readonly index: number;
+  readonly version: number;
+  readonly environment: Environment;
+}
 
 const UNKNOWN = "unknown";
 
@@ -17,8 +25,12 @@ const INPUTS = [
   ["node", "version of Node.js"],
 ] as const;
 
-/** The error that ends a peer whose replay has differed from this evidence. */
-export function replayDifference(id: string, { base, index, version, environment }: Evidence): RaftError {
+/** The error that ends a peer whose replay under `version` has differed from the earlier run. */
+export function replayDifference(id: string, earlier: Replayed, version: number): RaftError {
+  return version > earlier.version ? failureDifference(id, earlier, version) : resultDifference(id, earlier);
+}
+
+function resultDifference(id: string, { base, index, version, environment }: Replayed): RaftError {
   const problem = `the replay of entries ${base + 1} to ${index} on ${id} gives other results than the earlier run`;
   const cause =
     `An import, a dependency or an outside input has changed under version ${version} of the state machine, or apply ` +
@@ -27,12 +39,11 @@ export function replayDifference(id: string, { base, index, version, environment
   return new RaftError("ERR_MACHINE_MODULE", sentences.join(". "));
 }
 
-/** The error that ends a peer whose replay under a higher version has failed for other commands than this evidence. */
-export function failureDifference(id: string, evidence: Evidence, version: number): RaftError {
-  const { base, index, environment } = evidence;
+function failureDifference(id: string, earlier: Replayed, version: number): RaftError {
+  const { base, index, environment } = earlier;
   const problem =
     `in the replay of entries ${base + 1} to ${index} on ${id}, other commands throw under version ${version} of the ` +
-    `state machine than under version ${evidence.version}`;
+    `state machine than under version ${earlier.version}`;
   const advice =
     "A replayed command must succeed or throw as it did, so keep the old rules where context.version is lower. Or start " +
     "the previous code, and end it with stop(), which leaves nothing to replay (with snapshotEvery: 0, call snapshot() " +

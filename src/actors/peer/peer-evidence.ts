@@ -1,0 +1,46 @@
+import type { Evidence } from "../../cluster/deploy/evidence.ts";
+import {
+  EvidenceWriter,
+  type FoundEvidence,
+  readEvidence,
+  removeEvidence,
+} from "../../cluster/deploy/replay/evidence-file.ts";
+import type { EvidenceOptions } from "../../cluster/deploy/replay/replay-check.ts";
+import type { Gate } from "../../storage/gate.ts";
+import type { Fence } from "../../storage/lock/fence.ts";
+import type { PeerData } from "../shared/protocol.ts";
+
+// Like the store's files, the file of the evidence is used inside the gate, so that a disk that hangs is noticed.
+
+/** Reads the peer's evidence, if replays are checked. */
+export function findEvidence({ path, identity, settings }: PeerData, gate: Gate): FoundEvidence {
+  return settings.checks.results ? gate.run(() => readEvidence(path, identity.store)) : {};
+}
+
+/**
+ * Call it once the start is admitted.
+ * @returns undefined if replays are not checked.
+ */
+export function openEvidence(
+  { path, identity, settings }: PeerData,
+  fence: Fence,
+  gate: Gate,
+  found: FoundEvidence,
+  others: readonly Evidence[],
+): EvidenceOptions | undefined {
+  // Such a start accepts whatever the replay gives, so no later one may compare with the results from before it.
+  if (!settings.checks.code && fence.isOpen) gate.run(() => removeEvidence(path));
+  if (!settings.checks.results) return undefined;
+  const writer = new EvidenceWriter(path, identity.store);
+  return {
+    ...found,
+    others,
+    write(records, base, mustWait) {
+      if (mustWait) fence.awaitFence();
+      else if (!fence.isOpen) return false;
+      gate.run(() => writer.write(records, base));
+      return true;
+    },
+    close: () => gate.run(() => writer.close()),
+  };
+}
