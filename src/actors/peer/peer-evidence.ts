@@ -35,10 +35,10 @@ export function openEvidence(
   return {
     ...found,
     others,
-    write(records, base, mustWait) {
-      if (mustWait) fence.awaitFence();
+    write(records, base, isAwaited) {
+      if (isAwaited) fence.awaitFence();
       else if (!fence.isOpen) return false;
-      gate.run(() => writer.write(records, base));
+      gate.run(() => writer.write(records, base, isAwaited));
       return true;
     },
     close: () => gate.run(() => writer.close()),

@@ -18,10 +18,10 @@ function peerFolder() {
   writeFileSync(join(folder, "data.mdb"), "a store");
   const writer = new EvidenceWriter(folder, "store");
   onTestFinished(() => writer.close());
-  const write = (indexes: number[], base = 0) => {
+  const write = (indexes: number[], base = 0, isAwaited = true) => {
     const buffer = new RecordBuffer();
     for (const index of indexes) buffer.add(entry(index), index);
-    writer.write(buffer.records, base);
+    writer.write(buffer.records, base, isAwaited);
   };
   const recorded = () => {
     const { own } = readEvidence(folder, "store");
@@ -45,6 +45,16 @@ test("writes go into the same file, and a later run keeps the earlier records", 
   write([2]);
   expect(recorded()).toEqual([2, 4, 5, 8, 9]);
   expect(readEvidence(folder, "another store")).toEqual({});
+});
+
+test("the environment is added by the first write that no reply waits for", () => {
+  const { folder, write, recorded } = peerFolder();
+  const timeZone = () => readEvidence(folder, "store").own?.environment.timeZone;
+  write([1]);
+  expect(timeZone()).toBe("unknown");
+  write([], 0, false);
+  write([2]);
+  expect([timeZone(), recorded()]).toEqual([new Intl.DateTimeFormat().resolvedOptions().timeZone, [1, 2]]);
 });
 
 test("records from long before the snapshot are dropped", () => {

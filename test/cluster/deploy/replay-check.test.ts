@@ -61,8 +61,8 @@ function start(rules: Rules = {}, found: Found = {}, log: readonly Batch[] = LOG
     ...found,
     replica,
     raft,
-    write(records, _base, mustWait) {
-      if (!fence.isOpen && !mustWait) return false;
+    write(records, _base, isAwaited) {
+      if (!fence.isOpen && !isAwaited) return false;
       const merged = mergeRecords(written.at(-1) ?? found.own ?? records, records, 0);
       written.push({ ...merged, environment: currentEnvironment() });
       return true;
@@ -289,6 +289,18 @@ describe("recording", () => {
     check.acknowledge();
     check.acknowledge();
     expect(written.map((evidence) => [evidence.first, lastOf(evidence)])).toEqual([[2, 4]]);
+  });
+
+  test("before replies is followed by one write for the environment, however many replies there are", () => {
+    const { check, play, written } = start();
+    for (const [at, batch] of LOG.entries()) {
+      play([batch]);
+      check.acknowledge();
+      check.continue(at);
+    }
+    expect([check.wakeAt, written.length]).toEqual([1_001, 3]);
+    check.continue(1_001);
+    expect([check.wakeAt, written.length]).toEqual([Number.POSITIVE_INFINITY, 4]);
   });
 
   test("is left out by a replay that has served nobody, or has nothing new", () => {

@@ -6,7 +6,7 @@ import { writeBesideStore } from "../../directory/beside-store.ts";
 import { checkedText, isIntact } from "../../directory/checked-json.ts";
 import type { Environment, Evidence, Records } from "../evidence.ts";
 import { lastOf, mergeRecords, RECORD_BYTES } from "./records.ts";
-import { currentEnvironment } from "./replay-difference.ts";
+import { currentEnvironment, UNKNOWN_ENVIRONMENT } from "./replay-difference.ts";
 import type { SummedEvidence } from "./summed-check.ts";
 
 // The file has a header in checked JSON, zeros up to the next multiple of a record's size, and then the records. There is
@@ -50,14 +50,13 @@ export function removeEvidence(folder: string): void {
 }
 
 /**
- * Adds records to the evidence in a peer's folder. The first write replaces the file, and so does one that trims it. Any
- * other is one system call. Node.js closes the descriptor if the thread is terminated.
+ * Adds records to the evidence in a peer's folder. A write is one system call, unless it is the first, trims the file
+ * or adds the environment. Those replace the file. Node.js closes the descriptor if the thread is terminated.
  */
 export class EvidenceWriter {
   readonly #folder: string;
   readonly #store: string;
   #file: { readonly descriptor: number; readonly first: number; readonly headerBytes: number } | undefined;
-  /** Finding it out takes milliseconds. */
   #environment: Environment | undefined;
 
   constructor(folder: string, store: string) {
@@ -68,8 +67,14 @@ export class EvidenceWriter {
   /**
    * Never throws. An error, such as a full disk, loses only these records.
    * @param base the last entry of the peer's snapshot, or 0.
+   * @param isAwaited whether a reply waits. Finding out the environment takes tens of milliseconds, so the first other
+   * write does that.
    */
-  write(records: Records, base: number): void {
+  write(records: Records, base: number, isAwaited: boolean): void {
+    if (!isAwaited && this.#environment === undefined) {
+      this.#environment = currentEnvironment();
+      this.close();
+    }
     const file = this.#file;
     if (file === undefined || records.first < file.first || file.first <= base - 2 * KEPT_BEFORE_SNAPSHOT) {
       this.#replace(records, base + 1 - KEPT_BEFORE_SNAPSHOT);
@@ -91,10 +96,8 @@ export class EvidenceWriter {
     this.close();
     const { own } = readEvidence(this.#folder, this.#store);
     const { first, words } = mergeRecords(own !== undefined && lastOf(own) >= from ? own : added, added, from);
-    this.#environment ??= currentEnvironment();
-    const text = Buffer.from(
-      checkedText({ format: FORMAT, store: this.#store, first, environment: this.#environment }),
-    );
+    const environment = this.#environment ?? own?.environment ?? UNKNOWN_ENVIRONMENT;
+    const text = Buffer.from(checkedText({ format: FORMAT, store: this.#store, first, environment }));
     const headerBytes = headerBytesOf(text.length);
     const content = Buffer.concat([text, Buffer.alloc(headerBytes - text.length), new Uint8Array(words.buffer)]);
     if (!writeBesideStore(this.#folder, EVIDENCE_FILE, content)) return;

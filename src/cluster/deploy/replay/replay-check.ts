@@ -41,11 +41,10 @@ export interface EvidenceOptions extends FoundEvidence {
   /** The evidence that the other peers had at the start of the cluster. */
   readonly others: readonly Evidence[];
   /**
-   * See `EvidenceWriter.write`.
-   * @param mustWait whether to block while the peer may not use its directory.
-   * @returns false if it has not tried for that reason.
+   * See `EvidenceWriter.write`. While the peer may not use its directory, an awaited write blocks, and any other
+   * returns false.
    */
-  readonly write: (records: Records, base: number, mustWait: boolean) => boolean;
+  readonly write: (records: Records, base: number, isAwaited: boolean) => boolean;
   readonly close: () => void;
 }
 
@@ -74,6 +73,8 @@ export class ReplayCheck {
    * would bar the return to the previous code.
    */
   #isInService = false;
+  /** The environment is missing from the file while all writes so far were awaited; see `EvidenceWriter.write`. */
+  #environment: "unneeded" | "missing" | "written" = "unneeded";
   #recordAt = Number.POSITIVE_INFINITY;
 
   constructor(options: ReplayCheckOptions) {
@@ -150,7 +151,7 @@ export class ReplayCheck {
   acknowledge(): void {
     if (this.#isPending) return;
     this.#isInService = true;
-    if (this.#hasUnwritten) this.#record(true);
+    if (!this.#unwritten.isEmpty) this.#record(true);
   }
 
   /** Records the results if that is due. Call it when the applied entries have been saved. */
@@ -166,7 +167,7 @@ export class ReplayCheck {
   }
 
   get #hasUnwritten(): boolean {
-    return this.#isInService && !this.#isPending && !this.#unwritten.isEmpty;
+    return this.#environment === "missing" || (this.#isInService && !this.#isPending && !this.#unwritten.isEmpty);
   }
 
   /**
@@ -188,9 +189,11 @@ export class ReplayCheck {
     throw replayDifference(id, replayed, replica.declaration.version);
   }
 
-  #record(mustWait: boolean): void {
-    this.#recordAt = Number.POSITIVE_INFINITY;
-    if (this.#options.write(this.#unwritten.records, this.#base, mustWait)) this.#unwritten.clear();
+  #record(isAwaited: boolean): void {
+    if (!isAwaited || this.#environment === "written") this.#recordAt = Number.POSITIVE_INFINITY;
+    if (!this.#options.write(this.#unwritten.records, this.#base, isAwaited)) return;
+    this.#unwritten.clear();
+    if (this.#environment !== "written") this.#environment = isAwaited ? "missing" : "written";
   }
 }
 

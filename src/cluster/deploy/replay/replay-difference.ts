@@ -13,6 +13,8 @@ interface Replayed {
 
 const UNKNOWN = "unknown";
 
+export const UNKNOWN_ENVIRONMENT: Environment = { timeZone: UNKNOWN, locale: UNKNOWN, node: process.version };
+
 /** Never throws, although the state machine's module may have replaced `Intl.DateTimeFormat`. */
 export function currentEnvironment(): Environment {
   const options = unlessThrown(() => new Intl.DateTimeFormat().resolvedOptions());
