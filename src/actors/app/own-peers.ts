@@ -29,7 +29,6 @@ import { Control } from "../../cluster/threads/control.ts";
 import type { ThreadLease } from "../../cluster/threads/idle-threads.ts";
 import { createMachineCalls, MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import { startRun } from "../../cluster/threads/thread.ts";
-import type { MachineSpec } from "../../machine/loading/load.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { createFence, Fence } from "../../storage/lock/fence.ts";
 import { clearTimeout, setTimeout } from "../../timers.ts";
@@ -40,7 +39,7 @@ import { createGates, guardExit } from "../shared/gates.ts";
 import { Intake } from "../shared/intake.ts";
 import type { HoldNotice, LogLine, Notification, SharedWords } from "../shared/protocol.ts";
 import { createStatusTable, type PeerStatus, StatusTable } from "../shared/status-table.ts";
-import type { CallLimits, SupervisorApi, SupervisorThreadData } from "../supervision/supervisor-thread.ts";
+import type { CallLimits, Deploy, SupervisorApi, SupervisorThreadData } from "../supervision/supervisor-thread.ts";
 import { ClientNetwork } from "../transport/client-network.ts";
 import { type FaultCall, FaultTable } from "../transport/faults.ts";
 import { createLinks, LinkTable } from "../transport/link-memory.ts";
@@ -303,13 +302,10 @@ export class OwnPeers implements Backend, PeerBackend {
   }
 
   /**
-   * Starts the peers with another state machine, after the call `stopForDeploy`.
+   * Prepares a run of a test cluster's deploy, once the peers have stopped.
    * @param checkReplay the option of this start.
    */
-  async deploy(
-    machine: MachineSpec,
-    checkReplay = this.#options.checks.code,
-  ): Promise<{ readonly isSameCode: boolean; readonly checksReplay: boolean }> {
+  async prepareDeploy(checkReplay = this.#options.checks.code): Promise<Deploy> {
     const stored = await this.directory.stored();
     this.#checkRunning();
     const ids = this.peers.map(({ id }) => id);
@@ -318,7 +314,7 @@ export class OwnPeers implements Backend, PeerBackend {
     this.#endExitGuard = guardExit(new Int32Array(gates));
     // A test's releases lie side by side, and so may have any names.
     const checks = { ...checksOf(checkReplay, !this.directory.temporary), names: false };
-    return this.thread.call("deploy", { machine, checks, members: recordedMembers(stored, ids), gates });
+    return { checks, members: recordedMembers(stored, ids), gates };
   }
 
   feedRelay(feed: MessagePort, beforeStop?: () => Promise<boolean>): void {

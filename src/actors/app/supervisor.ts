@@ -23,6 +23,7 @@ import type { Engine } from "../../cluster/client/engine.ts";
 import { Purge, type PurgeOptions, type PurgeResult, type PurgeStep } from "../../cluster/client/purge.ts";
 import type { LocalMap } from "../../cluster/client/session-options.ts";
 import type { TypedCalls, TypedWatches } from "../../cluster/client/typed-calls.ts";
+import type { KeptMachine } from "../../cluster/deploy/kept/kept-machine.ts";
 import type { DirectoryOptions } from "../../cluster/directory/locked-cluster.ts";
 import { type OpenedCluster, openCluster } from "../../cluster/directory/open-cluster.ts";
 import type { ClusterCondition } from "../../cluster/monitoring/cluster-condition.ts";
@@ -43,6 +44,7 @@ import { lazyImport } from "../../storage/files/lazy-import.ts";
 import type { Exchange } from "../attach/exchange.ts";
 import { SharedEngine } from "../attach/shared-engine.ts";
 import type { PeerStatus } from "../shared/status-table.ts";
+import type { DeployTerms } from "../supervision/start/test-deploys.ts";
 import type { CheckedRule, FaultCall } from "../transport/faults.ts";
 import type { Counters } from "../transport/network.ts";
 import { archiveMetrics } from "./archive-metrics.ts";
@@ -212,12 +214,20 @@ export class Supervisor extends BaseEngine implements Engine {
       client: backend.client,
       parse: (machine: unknown) => parseOptions({ machine }).machine,
       stopPeers: (kill: boolean) => backend.thread.call("stopForDeploy", kill),
-      async startPeers(machine: MachineSpec, checkReplay: boolean | undefined) {
-        const deployed = await backend.deploy(machine, checkReplay);
+      async startPeers(machine: MachineSpec, terms: DeployTerms) {
+        const started = await backend.thread.call(
+          "deploy",
+          await backend.prepareDeploy(terms.checkReplay),
+          machine,
+          terms,
+        );
+        if (started.previous !== undefined) return started;
         supervisor.#options = { ...supervisor.#options, machine };
         backend.machine = await backend.thread.call("machine");
-        return deployed;
+        return started;
       },
+      runPrevious: async (previous: KeptMachine) =>
+        backend.thread.call("deployPrevious", await backend.prepareDeploy(true), previous),
     };
   }
 

@@ -173,7 +173,9 @@ function formatReport(report: SimulationReport, wallSeconds: number, modules: Mo
     lines.push(`  ${kind}: ${report[kind].succeeded} succeeded, ${report[kind].threw} threw`);
   }
   if (report.deploys !== undefined) {
-    lines.push(`  deploys: ${report.deploys.started} started, ${report.deploys.refused} refused at first`);
+    const { started, refused, replayedByOld, replayedByNew } = report.deploys;
+    lines.push(`  deploys: ${started} started, ${refused} refused at first`);
+    lines.push(`  replays of old commands: ${replayedByOld} by the old machine, ${replayedByNew} by the new one`);
   }
   if (report.soloCalls > 0) {
     lines.push(`  calls in solo runs: ${report.soloCalls}`, `  longest solo run: ${report.longestSoloRun} commands`);

@@ -12,6 +12,13 @@ export interface Obstacle {
   readonly changed: readonly string[];
 }
 
+/** The obstacle of data that keeps no code, such as a restored backup. */
+export const NO_COPY: Obstacle = {
+  kind: "missing",
+  why: "the data has no copy of it, as after a restore",
+  changed: [],
+};
+
 /** How many files a message names. */
 const MAX_NAMED = 5;
 

@@ -1,3 +1,4 @@
+import type { KeptModules } from "../../machine/loading/kept-modules.ts";
 import type { MachineNames } from "../../machine/release/names.ts";
 import { withoutSecret } from "../../machine/release/secret.ts";
 import {
@@ -21,6 +22,8 @@ export interface VersionReport {
   readonly hasMap?: boolean | undefined;
   /** See `StoredVersions.names`. */
   readonly names?: MachineNames | undefined;
+  /** The machine's modules, if they can run again. Only a traced peer reports them, for a test's deploys. */
+  readonly modules?: KeptModules | undefined;
   /** See `StoredVersions.lastTerm`. */
   readonly lastTerm?: number | undefined;
   /** See `StoredVersions.kept`. */

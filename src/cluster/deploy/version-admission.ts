@@ -37,6 +37,7 @@ export class VersionAdmission {
   /** Decided for a peer's first thread. A later one may find a state that this start has written. */
   readonly #oneStates = new Map<PeerId, OneState>();
   #machine: Declaration | undefined;
+  #modules: VersionReport["modules"];
   #hasMap = true;
   #previous: number | undefined;
 
@@ -47,6 +48,11 @@ export class VersionAdmission {
   /** The version of the user's state machine, once a store has opened. */
   get version(): number | undefined {
     return this.#machine?.version;
+  }
+
+  /** The user's state machine, once a store has opened. */
+  get loaded(): Pick<VersionReport, "machine" | "modules"> | undefined {
+    return this.#machine && { machine: this.#machine, modules: this.#modules };
   }
 
   get facts(): MachineFacts {
@@ -84,6 +90,7 @@ export class VersionAdmission {
     this.#latest.set(name, { store, code: machine.code });
     if (this.#previous !== undefined) return;
     this.#machine = machine;
+    this.#modules = report.modules;
     this.#hasMap = report.hasMap === true;
     this.#stores.set(name, store);
     this.#evidence.set(name, evidence);

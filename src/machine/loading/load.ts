@@ -23,6 +23,8 @@ export interface MachineSpec {
   readonly exported?: ClassDescription | undefined;
   /** Set if the module and its imports come from the cluster's directory. Its thread must call `serveModules` first. */
   readonly kept?: KeptCode | undefined;
+  /** Set if the machine must have this `hashOfCode`, since it stands for an earlier release. */
+  readonly requiredCode?: string | undefined;
 }
 
 /** A machine that this thread is about to load. */
@@ -53,7 +55,7 @@ export const CODE = Symbol("code");
  */
 export async function importFactory(
   href: string,
-  { options, exported, kept, onImport }: LoadingSpec,
+  { options, exported, kept, requiredCode, onImport }: LoadingSpec,
   leftOut: readonly string[],
 ): Promise<() => AnyStateMachine> {
   replaceClocks();
@@ -64,6 +66,9 @@ export async function importFactory(
   const { Machine, code } = kept
     ? { Machine: await importKeptClass(href), code: kept.code }
     : await importWithCode(href, options, leftOut, around);
+  if (requiredCode !== undefined && code !== requiredCode) {
+    throw failed(`${href} or one of its imports was edited, and its modules are not kept`);
+  }
   if (exported !== undefined) checkExport(exported, Machine, href);
   noteExport(href, Machine);
   const create = await factoryOf(Machine, href, options, leftOut);

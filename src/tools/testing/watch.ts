@@ -1,3 +1,4 @@
+import type { Deployed } from "../../actors/supervision/start/test-deploys.ts";
 import { errorTagOf } from "../../base/errors/error-data.ts";
 import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
@@ -20,14 +21,6 @@ interface WatchOptions {
   readonly clock?: Clock;
   /** The last line of every failure's message, which says how to repeat the run. */
   readonly postscript?: string;
-}
-
-/** What the start of a deploy has found. */
-export interface Deployed {
-  /** Whether a replayed command must have the result that it had before. */
-  readonly isSameCode: boolean;
-  /** Whether it must at least succeed or throw as it did. False with `checkReplay: false`. */
-  readonly checksReplay: boolean;
 }
 
 /**
@@ -71,15 +64,16 @@ export class ClusterWatch {
   }
 
   /**
-   * Runs the start of a deploy, once all peers have stopped. The crashes and results of a start that rejects are no
+   * Runs a start within a deploy, once all peers have stopped. The crashes and results of a start that rejects are no
    * failure of the cluster. Other code may give the old commands other results, but they must succeed or throw as they did.
+   * @param awaitsReplay false if the peers have stopped again when `start` resolves.
    * @throws what `start` throws; LabError if the cluster has failed.
    */
-  async duringStart(start: () => Promise<Deployed>): Promise<void> {
+  async duringStart<Result extends Deployed>(start: () => Promise<Result>, awaitsReplay = true): Promise<Result> {
     await this.#drain();
     const { lastIndex, commands } = this.log;
     const events: ClusterEvent[] = [];
-    let deployed: Deployed | undefined;
+    let deployed: Result | undefined;
     this.#postponed = events;
     try {
       deployed = await start();
@@ -90,8 +84,9 @@ export class ClusterWatch {
       else if (!deployed?.isSameCode) this.log.changeCode();
       for (const event of deployed === undefined ? events.flatMap(ofFailedStart) : events) this.#see(event);
     }
-    if (deployed.isSameCode || !deployed.checksReplay || commands === 0) return;
+    if (!awaitsReplay || deployed.isSameCode || !deployed.checksReplay || commands === 0) return deployed;
     await this.until(MAX_REPLAY_WAIT_MS, () => this.#hasEnded || this.log.lastIndex > lastIndex || undefined);
+    return deployed;
   }
 
   /** Resolves once `follow` has read the events that were published so far, for which it needs only microtasks. */

@@ -216,8 +216,9 @@ export class PeerRoster {
       stuckMs: settings.stuckMs,
       network: this.network,
       channel: (port, memory) => {
-        // Kept code serves no call, and the app must not take its leader or its failure for the release's.
-        if (settings.machine.kept) port.close();
+        // Kept code serves no call, and the app must not take its leader or its failure for the release's. A
+        // test's client is suspended meanwhile, and checks the trace.
+        if (settings.machine.kept && settings.trace === false) port.close();
         else control.postMessage({ kind: "channel", peer: id, port, memory } satisfies Notification, [port]);
       },
       onNotice: (notice) => this.#host.onNotice(id, notice),

@@ -13,6 +13,9 @@ export type ReplayingCluster = Omit<StoppingCluster, "closeIntake" | "warn"> & P
 /** The errors that say nothing about the code. The run goes on without such a peer, as any start does. */
 const OF_STORE = /^ERR_(STORAGE_|DIRECTORY_|DIVERGED)/;
 
+/** The events of such a run that a test cluster publishes. Its checks need them to follow what the peers apply. */
+export const TRACED_EVENTS: ReadonlySet<EventData["type"]> = new Set(["up", "down", "snapshot"]);
+
 /**
  * The run in which the previous code applies its last commands, and stops cleanly. It admits no command.
  *

@@ -4,7 +4,7 @@ import { rootOf } from "../../../machine/loading/kept-modules.ts";
 import type { MachineSpec } from "../../../machine/loading/load.ts";
 import { hasOptions } from "../../../machine/release/code-hash.ts";
 import type { PreviousCode } from "../admit.ts";
-import type { Obstacle } from "../obstacle.ts";
+import { NO_COPY, type Obstacle } from "../obstacle.ts";
 import { withTexts } from "./kept-options.ts";
 import { fileOfCode } from "./kept-release.ts";
 
@@ -22,9 +22,7 @@ export interface KeptMachine {
 export function findKeptMachine(previous: PreviousCode, today: MachineSpec): KeptMachine | Obstacle {
   const copies = previous.stores.flatMap(({ kept }) => kept?.get(fileOfCode(previous)) ?? []);
   const copy = copies.find(({ release }) => "modules" in release) ?? copies[0];
-  if (copy === undefined) {
-    return { kind: "missing", why: "the data has no copy of it, as after a restore", changed: [] };
-  }
+  if (copy === undefined) return NO_COPY;
   const { release, changed } = copy;
   const unusable = (why: string): Obstacle => ({ kind: "unusable", why, changed });
   if ("why" in release) return unusable(release.why);

@@ -3,7 +3,7 @@ import { createStatusTable, StatusTable } from "../../../actors/shared/status-ta
 import { Operation, stallMsOf } from "../../../actors/supervision/operation.ts";
 import { type StoppingCluster, stopCluster } from "../../../actors/supervision/start/deploy-sequence.ts";
 import { firstRoster } from "../../../actors/transport/roster.ts";
-import { RaftError, type Warn } from "../../../base/errors/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { findPeer } from "../../../cluster/client/client.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { Scheduler } from "./objects/scheduler.ts";
@@ -19,18 +19,15 @@ const POLL_MS = 20;
  */
 export async function stopCleanly(world: World): Promise<RaftError | undefined> {
   let warning: RaftError | undefined;
-  await stopCluster(stoppingCluster(new Scheduler(world), (given) => (warning = given)));
+  const scheduler = new Scheduler(world);
+  await drive(scheduler, () => stopCluster({ ...stoppingCluster(scheduler), warn: (given) => (warning = given) }));
   return warning;
 }
 
-/** Runs the world until a procedure is over. */
-async function operate(scheduler: Scheduler, name: string, procedure: (operation: Operation) => Promise<void>) {
-  const clock = scheduler.clock((event) => {
-    event();
-    scheduler.wake();
-  });
+/** Runs the world until a procedure is over. @throws Violation, which the procedure cannot catch. */
+export async function drive<Result>(scheduler: Scheduler, procedure: () => Promise<Result>): Promise<Result> {
   let isOver = false;
-  const done = procedure(new Operation(name, {}, stallMsOf(scheduler.world.plan.electionMs), clock)).finally(() => {
+  const done = procedure().finally(() => {
     isOver = true;
   });
   scheduler.wake();
@@ -38,8 +35,12 @@ async function operate(scheduler: Scheduler, name: string, procedure: (operation
   return done;
 }
 
-/** The world as a supervisor would see it. A paused peer counts as up, since that fault stands for a hang. */
-function stoppingCluster(scheduler: Scheduler, warn: Warn): StoppingCluster {
+/** The world as a supervisor would see it, within {@link drive}. A paused peer counts as up, since that fault stands for a hang. */
+export function stoppingCluster(scheduler: Scheduler): Omit<StoppingCluster, "warn"> {
+  const clock = scheduler.clock((event) => {
+    event();
+    scheduler.wake();
+  });
   const { world } = scheduler;
   const peerOf = (id: PeerId) => findPeer(world.peers, id);
   const roster = firstRoster(world.peers.map(({ id }) => id));
@@ -69,8 +70,7 @@ function stoppingCluster(scheduler: Scheduler, warn: Warn): StoppingCluster {
     prepare: () => {
       for (const { position } of world.peers) world.deliver(position, { kind: "wake" });
     },
-    operate: (name, procedure) => operate(scheduler, name, procedure),
-    warn,
+    operate: (name, procedure) => procedure(new Operation(name, {}, stallMsOf(world.plan.electionMs), clock)),
     endPeers: () => {
       for (const peer of world.peers) peer.writeBack();
       world.stopPeers();

@@ -2,7 +2,9 @@ import { Intake } from "../../../actors/shared/intake.ts";
 import { invariant, RaftError, type Warn } from "../../../base/errors/errors.ts";
 import { processWarning } from "../../../base/errors/process-warning.ts";
 import { checksOf } from "../../../cluster/deploy/checks.ts";
+import { fileOfCode } from "../../../cluster/deploy/kept/kept-release.ts";
 import { admitKinds } from "../../../cluster/deploy/kind-check.ts";
+import type { Obstacle } from "../../../cluster/deploy/obstacle.ts";
 import type { OneState } from "../../../cluster/deploy/one-state.ts";
 import { takesStopSnapshot } from "../../../cluster/deploy/stop-rules.ts";
 import { scanVersions } from "../../../cluster/deploy/stored-versions.ts";
@@ -22,6 +24,8 @@ export interface Release extends DeployedMachines {
   readonly kinds?: (() => Kinds) | undefined;
   /** Receives the warnings of the start. Default: they are process warnings. */
   readonly warn?: Warn | undefined;
+  /** Why the previous code has not applied its last commands. A refusal says so. */
+  readonly obstacle?: Obstacle | undefined;
 }
 
 /** A peer's store after a stop. */
@@ -43,6 +47,8 @@ export interface Deployed extends Pick<FoundStore, "previousVersion"> {
   readonly newest: Pick<FoundStore, "open" | "restoredAt">;
   /** The `hashOfCode` of each release so far, with this one last. */
   readonly codes: readonly string[];
+  /** The earlier releases, by the `fileOfCode` of their marks. They stand in for the code that a directory keeps. */
+  readonly earlier: ReadonlyMap<string, Release>;
 }
 
 /** A release while it runs. */
@@ -75,23 +81,48 @@ export class Tenure {
   }
 
   /**
-   * Checks the next release against the stores, as a start on threads does. It changes nothing.
-   * @throws RaftError `ERR_MACHINE_MODULE` if that start would be refused.
+   * The release that must apply its last commands before the next one starts; see `previousCodeOf`. It changes nothing.
+   * @throws RaftError `ERR_MACHINE_MODULE` if the next one would be refused after that too.
    */
-  admit(release: Release, stores: readonly StoppedStore[], voters: readonly PeerId[]): Deployed {
-    const { checksCode = true, warn = processWarning } = release;
+  previousOf(next: Release, stores: readonly StoppedStore[], voters: readonly PeerId[]): Release | undefined {
+    const code = this.#open(next, stores, voters).admission.previousCode(checksOf(next.checksCode ?? true));
+    if (code === undefined) return undefined;
+    const previous = this.#releases().get(fileOfCode(code));
+    invariant(previous !== undefined, () => "the log has commands of a release that has never run");
+    return { ...previous, checksCode: true, obstacle: undefined };
+  }
+
+  /** See `Deployed.earlier`, with this release too. */
+  #releases(): ReadonlyMap<string, Release> {
+    const { version } = declarationOf(this.release.createMachine());
+    return new Map(this.deployed?.earlier).set(fileOfCode({ version, code: this.code }), this.release);
+  }
+
+  /** Opens copies of the stores for the next release. @throws RaftError `ERR_MACHINE_MODULE` if it is of another kind. */
+  #open(release: Release, stores: readonly StoppedStore[], voters: readonly PeerId[]) {
     const declaration = declarationOf(release.createMachine());
     const codes = [...(this.deployed?.codes ?? [codeOf(this.release.createMachine())]), declaration.code];
     const machine = { ...declaration, code: aliasOfLast(codes) };
-    const admission = new VersionAdmission(warn);
+    const admission = new VersionAdmission(release.warn ?? processWarning);
+    admission.obstacle = release.obstacle;
     const found = stores.map(({ id, open }) => {
       const store = open();
       this.#checkKinds(release, id, store);
       const read = store.read.bind(store);
-      const report = { machine, ...scanVersions(store.state, read) };
+      const report = { machine, ...scanVersions(store.state, read), lastTerm: store.state.terms.at(-1)?.term };
       admission.opened(id, isOwn(release) ? report : undefined, voters.includes(id));
       return { id, open, restoredAt: report.state?.index ?? 0 };
     });
+    return { admission, found, codes };
+  }
+
+  /**
+   * Checks the next release against the stores, as a start on threads does. It changes nothing.
+   * @throws RaftError `ERR_MACHINE_MODULE` if that start would be refused.
+   */
+  admit(release: Release, stores: readonly StoppedStore[], voters: readonly PeerId[]): Deployed {
+    const { checksCode = true } = release;
+    const { admission, found, codes } = this.#open(release, stores, voters);
     const leftOut = new Map<PeerId, RaftError>();
     let previousVersion: number | undefined;
     for (const { id } of stores) {
@@ -106,7 +137,7 @@ export class Tenure {
     invariant(newest !== undefined, () => "a deploy has left all peers out");
     const { replaysOwn } = admission;
     const oneStateOf = (id: PeerId) => admission.oneStateOf(id);
-    return { previousVersion, oneStateOf, leftOut, replaysOwn, newest, codes };
+    return { previousVersion, oneStateOf, leftOut, replaysOwn, newest, codes, earlier: this.#releases() };
   }
 
   /** The stores record no kinds, so those of this release stand for the record. */

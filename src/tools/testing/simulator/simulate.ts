@@ -65,10 +65,10 @@ export interface SimulateOptions {
   readonly machine?: SupervisorOptions<unknown>["machine"];
   /**
    * The previous release of `machine`, in the same form and with a {@link Workload} of its own. Each run begins with it,
-   * and deploys `machine` at a drawn moment, after a clean stop or a kill. The run fails if replaying the old commands
-   * gives another state than restoring or migrating the old state, if the new machine throws while it takes over, or if
-   * the deploy is refused even after a clean stop. A field `state` is compared only if the deploy neither migrates it nor
-   * changes its initial value. Default: no run deploys.
+   * and deploys `machine` at a drawn moment, after a clean stop or a kill. After a kill, the previous release first
+   * applies its last commands, and may be killed again. The run fails if the new machine throws while it takes over, or
+   * is refused even after a clean stop. If its `appliesSince` covers the old commands, replaying them must also give the
+   * same state as restoring or migrating the old machine's. Default: no run deploys.
    */
   readonly from?: SimulateOptions["machine"];
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
@@ -258,7 +258,13 @@ function reportOf(search: SeedSearch, failures: readonly SimulationFailure[]): S
 function deploysOf(results: readonly RunResult[]): DeployCounts | undefined {
   const all = results.flatMap(({ deploys }) => deploys ?? []);
   const sumOf = (name: keyof DeployCounts) => all.reduce((sum, counts) => sum + counts[name], 0);
-  return all.length === 0 ? undefined : { started: sumOf("started"), refused: sumOf("refused") };
+  if (all.length === 0) return undefined;
+  return {
+    started: sumOf("started"),
+    refused: sumOf("refused"),
+    replayedByOld: sumOf("replayedByOld"),
+    replayedByNew: sumOf("replayedByNew"),
+  };
 }
 
 /** Checks the options, and fills in the defaults. @throws RaftError `ERR_INVALID_OPTION` */

@@ -24,7 +24,7 @@ import type { Plan } from "./plan.ts";
 import type { Process, Reports } from "./process.ts";
 import { Pulse } from "./pulse.ts";
 import { RareCrashes } from "./rare-crashes.ts";
-import { type Release, Tenure } from "./release.ts";
+import { type Release, type StoppedStore, Tenure } from "./release.ts";
 import { type AppOptions, CHANNEL_MS, SimApp } from "./sim-app.ts";
 import { Clients, PROBER } from "./sim-client.ts";
 import { copyOf, SimNetwork } from "./sim-network.ts";
@@ -209,14 +209,24 @@ export class World {
     for (const peer of this.peers) peer.isCold = true;
   }
 
+  /** See `Tenure.previousOf`. Undefined if the peers take no snapshots, since its run would end with one. */
+  previousOf(next: Release): Release | undefined {
+    if (this.plan.snapshotEvery === 0) return undefined;
+    return this.#tenure.previousOf(next, this.#stoppedStores(), this.checker.commits.configurationAt().voters);
+  }
+
+  #stoppedStores(): StoppedStore[] {
+    invariant(this.#tenure.isOver, () => "a release is deployed while peers run");
+    return this.peers.filter(({ isDamaged }) => !isDamaged).map((peer) => peer.copyStore());
+  }
+
   /**
    * Lets the stopped peers start with a release, under the rules of a real start. Without supervision they start at once,
    * except those whose disks are damaged or that the rules leave out, which are marked as failed.
    * @throws RaftError `ERR_MACHINE_MODULE` if the release is refused. Nothing has changed then.
    */
   deploy(release: Release): void {
-    invariant(this.#tenure.isOver, () => "a release is deployed while peers run");
-    const stores = this.peers.filter(({ isDamaged }) => !isDamaged).map((peer) => peer.copyStore());
+    const stores = this.#stoppedStores();
     const { seed, ownBytes } = this.plan;
     const deployed = this.#tenure.admit(release, stores, this.checker.commits.configurationAt().voters);
     const { newest, previousVersion, leftOut } = deployed;

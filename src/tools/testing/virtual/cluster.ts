@@ -25,6 +25,7 @@ import { describeOutage } from "../outage.ts";
 import { type RedeployOptions, redeployer } from "../redeploy.ts";
 import type { ClusterClock, SimulatedCluster, SimulatedClusterOptions } from "../simulated-cluster.ts";
 import { Violation } from "../simulator/checks/violation.ts";
+import type { Release } from "../simulator/release.ts";
 import { ClusterWatch } from "../watch.ts";
 import { ClockRuns } from "./clock-runs.ts";
 import { LACKING_METHODS } from "./lacking-methods.ts";
@@ -107,9 +108,14 @@ class VirtualCluster extends BaseEngine {
       client: backend.client,
       parse: parseMachine,
       stopPeers: (kill) => backend.deploys.stopPeers(kill),
-      // The world's checker compares the results.
-      startPeers: (...deploy) =>
-        backend.deploys.startPeers(...deploy).then(() => ({ isSameCode: false, checksReplay: true })),
+      // The world's checker compares the results. So the watch only has to await the replay of the new machine.
+      async startPeers(machine, terms) {
+        const previous = await backend.deploys.startPeers(machine, terms);
+        return { previous, isSameCode: previous !== undefined, checksReplay: true };
+      },
+      async runPrevious(previous: Release) {
+        return { obstacle: await backend.deploys.runPrevious(previous), isSameCode: true, checksReplay: true };
+      },
     });
     const following = this.#watch.follow(this.events({ maxUnread: Number.POSITIVE_INFINITY }));
     this.#ending = clusterEnding(this.#watch, this, async () => {

@@ -3,11 +3,15 @@ import type { Leadership } from "../../../actors/supervision/peers/leadership.ts
 import { SNAPSHOTTING, type SnapshottedCluster } from "../../../actors/supervision/start/cluster-snapshot.ts";
 import { type StoppingCluster, startCluster, stopCluster } from "../../../actors/supervision/start/deploy-sequence.ts";
 import { FirstStart } from "../../../actors/supervision/start/first-start.ts";
+import { PreviousRun, TRACED_EVENTS } from "../../../actors/supervision/start/previous-run.ts";
+import type { DeployTerms } from "../../../actors/supervision/start/test-deploys.ts";
 import { RaftError, type Warn } from "../../../base/errors/errors.ts";
+import type { Obstacle } from "../../../cluster/deploy/obstacle.ts";
 import type { EventData } from "../../../cluster/monitoring/cluster-event.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { stoppedForDeploy } from "../redeploy.ts";
+import type { Release } from "../simulator/release.ts";
 import type { World } from "../simulator/world.ts";
 import { loadChoice, type MachineChoice } from "./machine.ts";
 import type { ClusterSettings } from "./settings.ts";
@@ -26,18 +30,20 @@ interface Environment {
   readonly reaches: (from: PeerId, to: PeerId) => boolean;
   readonly endQuiescence: () => void;
   /** Runs a procedure, and keeps time moving meanwhile. */
-  readonly operate: (name: string, procedure: (operation: Operation) => Promise<void>) => Promise<void>;
+  readonly operate: <Result>(name: string, procedure: (operation: Operation) => Promise<Result>) => Promise<Result>;
   /** Ends the procedures that are running. */
   readonly endOperations: (reason: RaftError) => void;
-  /** See `World.deploy`. */
-  readonly deploy: (choice: MachineChoice, createMachine: () => AnyStateMachine, checkReplay?: boolean) => void;
+  readonly releaseOf: (choice: MachineChoice, createMachine: () => AnyStateMachine, checkReplay?: boolean) => Release;
+  readonly previousOf: World["previousOf"];
+  readonly deploy: World["deploy"];
 }
 
-/** Runs `stopCluster` and `startCluster` on a simulated cluster. Each is one operation, so that time keeps moving. */
+/** Runs `stopCluster`, `startCluster` and `PreviousRun` on a simulated cluster. Each is one operation, so that time keeps moving. */
 export class Deploys {
   readonly #environment: Environment;
   /** The procedure that follows the peers' events, if any. */
   #listener: Pick<FirstStart, "take"> | undefined;
+  #previousRun: PreviousRun | undefined;
   #isStopping = false;
 
   constructor(environment: Environment) {
@@ -46,6 +52,12 @@ export class Deploys {
 
   take(event: EventData): void {
     this.#listener?.take(event);
+    this.#previousRun?.take(event);
+  }
+
+  /** Whether the test must not see an event. */
+  hides(event: EventData): boolean {
+    return this.#previousRun !== undefined && !TRACED_EVENTS.has(event.type);
   }
 
   /** @throws RaftError `ERR_STOPPED` from the beginning of a stop until a machine is admitted. */
@@ -63,31 +75,56 @@ export class Deploys {
     await operate(SNAPSHOTTING, (operation) => stopCluster(this.#stopping(operation), kill));
   }
 
-  /** See `DeployTarget.startPeers`. */
-  async startPeers(choice: MachineChoice, checkReplay: boolean | undefined): Promise<void> {
-    const { settings, time, peers, snapshotted, operate, deploy } = this.#environment;
+  /** See `DeployTarget.startPeers`. @returns the release to which the start is deferred, if it is. */
+  async startPeers(
+    choice: MachineChoice,
+    { checkReplay, mayDefer, obstacle }: DeployTerms,
+  ): Promise<Release | undefined> {
+    const { settings, time, operate, releaseOf, previousOf } = this.#environment;
     const createMachine = await time.standStill(() => loadChoice(choice));
-    await operate("the deploy", async (operation) => {
-      deploy(choice, createMachine, checkReplay);
-      const start = new FirstStart(settings.peers, settings.restart);
-      this.#listener = start;
-      const starting = new Set(peers.keys());
-      await startCluster({
-        ids: () => settings.peers,
-        startPeers: () => {
-          for (const [id, peer] of peers) {
-            const onSettled = () => starting.delete(id);
-            peer.startDeployed().then(onSettled, onSettled);
-          }
-          return start.settled;
-        },
-        isAwaited: (id) => starting.has(id) && !this.#isCutOff(id),
-        progressOf: snapshotted.progressOf,
-        operate: (_name, procedure) => procedure(operation),
-        abort: () => this.#endPeers(true),
-      });
-      await this.#tellAll();
+    return operate("the deploy", async (operation) => {
+      const release = releaseOf(choice, createMachine, checkReplay);
+      const previous = mayDefer ? previousOf(release) : undefined;
+      if (previous === undefined) await this.#start(operation, { ...release, obstacle }, settings.restart);
+      return previous;
     });
+  }
+
+  /** See `DeployTarget.runPrevious`. @returns why it has failed, if it has. */
+  runPrevious(release: Release): Promise<Obstacle | undefined> {
+    return this.#environment.operate("the replay", async (operation) => {
+      this.#previousRun = new PreviousRun();
+      try {
+        const startPeers = () => this.#start(operation, release, false);
+        const failure = await this.#previousRun.run({ ...this.#stopping(operation), startPeers });
+        return failure && { ...failure, changed: [] };
+      } finally {
+        this.#previousRun = undefined;
+      }
+    });
+  }
+
+  async #start(operation: Operation, release: Release, restart: ClusterSettings["restart"]): Promise<void> {
+    const { settings, peers, snapshotted, deploy } = this.#environment;
+    deploy(release);
+    const start = new FirstStart(settings.peers, restart);
+    this.#listener = start;
+    const starting = new Set(peers.keys());
+    await startCluster({
+      ids: () => settings.peers,
+      startPeers: () => {
+        for (const [id, peer] of peers) {
+          const onSettled = () => starting.delete(id);
+          peer.startDeployed().then(onSettled, onSettled);
+        }
+        return start.settled;
+      },
+      isAwaited: (id) => starting.has(id) && !this.#isCutOff(id),
+      progressOf: snapshotted.progressOf,
+      operate: (_name, procedure) => procedure(operation),
+      abort: () => this.#endPeers(true),
+    });
+    await this.#tellAll();
   }
 
   #stopping(operation: Operation): StoppingCluster {

@@ -36,7 +36,7 @@ export async function loadChoice({ module, options, Class }: MachineChoice): Pro
   return () => withCode(create(), code);
 }
 
-/** See `Deployed.isSameCode` in watch.ts. */
+/** See `Deployed.isSameCode`. */
 export function isSameCode(one: AnyStateMachine, other: AnyStateMachine): boolean {
   return one.version === other.version && codeOf(one) === codeOf(other);
 }

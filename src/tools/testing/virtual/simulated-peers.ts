@@ -201,13 +201,16 @@ export class SimulatedPeers implements Backend, PeerBackend {
       endOperations: (reason) => {
         for (const operation of this.#operations) operation.end(reason);
       },
-      deploy: (spec, create, checkReplay) => {
+      releaseOf: (spec, create, checkReplay) => {
         this.#isCustom ||= spec.module !== undefined;
-        this.#asMachine(() => {
-          const repeatsResults = isSameCode(world.tenure.release.createMachine(), create());
-          world.deploy({ ...this.#releaseOf(spec, create, checkReplay), repeatsResults });
-        });
+        return this.#releaseOf(spec, create, checkReplay);
       },
+      previousOf: (release) => this.#asMachine(() => world.previousOf(release)),
+      deploy: (release) =>
+        this.#asMachine(() => {
+          const repeatsResults = isSameCode(world.tenure.release.createMachine(), release.createMachine());
+          world.deploy({ ...release, repeatsResults });
+        }),
     });
   }
 
@@ -492,8 +495,9 @@ export class SimulatedPeers implements Backend, PeerBackend {
 
   #emit(event: EventData): void {
     if (event.type === "snapshot" && event.installed) this.lag.installed(event.peer);
+    const isHidden = this.deploys.hides(event);
     this.#peer(event.peer).tell(() => {
-      if (this.#isHalted) return;
+      if (this.#isHalted || isHidden) return;
       const published = eventOf(event);
       this.#peerFailures.note(published);
       this.client.publish(published);

@@ -57,7 +57,7 @@ const STOCK_BUGS: Record<keyof typeof stock.BUGS, RegExp> = {
   "a higher version with neither migrate nor appliesSince": REFUSED,
 };
 
-/** Whether each correct deploy is refused after a kill. */
+/** Whether each correct deploy would be refused after a restore. */
 const CARD_DEPLOYS: Record<keyof typeof cards.CORRECT, boolean> = {
   "the same rules under a higher version": false,
   "a fee for new commands only": false,

@@ -20,5 +20,6 @@ test.each(CORRECT)("$name: $variant passes", async (release) => {
   expect(failures.map(({ result }) => result.violation)).toEqual([]);
   expect(warnings).toEqual([]);
   expect(deploys?.started).toBeGreaterThan(0);
-  expect(deploys?.refused).toBe(release.expected ? deploys?.started : 0);
+  expect(deploys?.refused).toBe(0);
+  expect(deploys?.replayedByNew).toBe(release.expected ? 0 : deploys?.started);
 });

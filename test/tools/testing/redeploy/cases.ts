@@ -16,7 +16,8 @@ export function machinesOf(locate: (file: string) => URL | string) {
 }
 
 export const PATIENT = { timeoutMs: 60_000 };
-const KILL = { kill: true };
+export const KILL = { kill: true };
+const RESTORED = { restored: true };
 const STOPPED = { code: "ERR_STOPPED" };
 
 const refusal = (message: RegExp) => ({ code: "ERR_MACHINE_MODULE", message: expect.stringMatching(message) });
@@ -49,17 +50,21 @@ export function redeploys(
       expect((await deposit(cluster, 10)).result).toBe(27);
     });
 
-    it("after a kill only a machine that keeps the old rules starts, and the previous one still does", async () => {
+    it("after a restore only a machine that keeps the old rules starts, and the previous one still does", async () => {
       await using cluster = await start({ machine: wallet() });
       await depositOnAll(cluster, 10);
-      await expect(cluster.redeploy(wallet({ fee: 1 }), KILL)).rejects.toMatchObject(refusal(/options .* changed/));
+      await expect(cluster.redeploy(wallet({ fee: 1 }), RESTORED)).rejects.toMatchObject(
+        refusal(/options .* changed.*no copy of it, as after a restore/),
+      );
       expect(await statesOf(cluster)).not.toContain("up");
       await expect(cluster.peer("p1").start()).rejects.toMatchObject(STOPPED);
-      await expect(cluster.redeploy(wallet({ version: 2 }))).rejects.toMatchObject(refusal(/appliesSince = 2/));
+      await expect(cluster.redeploy(wallet({ version: 2 }), RESTORED)).rejects.toMatchObject(
+        refusal(/appliesSince = 2/),
+      );
       await cluster.redeploy(wallet());
       expect(await totalOf(cluster)).toBe(10);
       // The replayed command has a result of another shape.
-      await cluster.redeploy(wallet({ version: 2, appliesSince: 1, fee: 1, isVerbose: true }), KILL);
+      await cluster.redeploy(wallet({ version: 2, appliesSince: 1, fee: 1, isVerbose: true }), RESTORED);
       expect((await deposit(cluster, 10)).result).toEqual({ total: 19 });
       await expect(cluster.redeploy(wallet())).rejects.toMatchObject(refusal(/version 2/));
       await cluster.stop();
@@ -68,7 +73,7 @@ export function redeploys(
     it("the way out of a refusal works: the previous machine, and a clean stop", async () => {
       await using cluster = await start({ machine: wallet() });
       await depositOnAll(cluster, 10);
-      await expect(cluster.redeploy(wallet({ version: 2 }), KILL)).rejects.toMatchObject(refusal(/appliesSince/));
+      await expect(cluster.redeploy(wallet({ version: 2 }), RESTORED)).rejects.toMatchObject(refusal(/appliesSince/));
       await cluster.redeploy(wallet());
       await cluster.redeploy(wallet({ version: 2 }));
       expect(await totalOf(cluster)).toBe(10);
@@ -93,14 +98,14 @@ export function redeploys(
       await cluster.redeploy(wallet({ fee: 1 }), { ...KILL, checkReplay: false });
       expect(await totalOf(cluster)).toBe(9);
       await depositOnAll(cluster, 10);
-      await expect(cluster.redeploy(wallet({ fee: 2 }), KILL)).rejects.toMatchObject(refusal(/checkReplay/));
+      await expect(cluster.redeploy(wallet({ fee: 2 }), RESTORED)).rejects.toMatchObject(refusal(/checkReplay/));
       expect(lines.filter((line) => line.includes("checkReplay"))).toEqual([]);
     });
 
     it("compareResults: false does not relax them", async () => {
       await using cluster = await start({ machine: wallet(), compareResults: false });
       await depositOnAll(cluster, 10);
-      await expect(cluster.redeploy(wallet({ fee: 1 }), KILL)).rejects.toMatchObject(refusal(/options .* changed/));
+      await expect(cluster.redeploy(wallet({ fee: 1 }), RESTORED)).rejects.toMatchObject(refusal(/options .* changed/));
     });
 
     it("a peer that has missed the stop's snapshot gets the others' state", async () => {
@@ -112,10 +117,10 @@ export function redeploys(
       expect(await cluster.peer("p3").query("total", PATIENT)).toBe(19);
     });
 
-    it.for([false, true])("migrates a durable state, with kill: %s", async (kill) => {
+    it.for([{}, KILL, RESTORED])("migrates a durable state, with %o", async (how) => {
       await using cluster = await start({ machine: till() });
       await deposit(cluster, 5);
-      await cluster.redeploy(till({ version: 2 }), { kill });
+      await cluster.redeploy(till({ version: 2 }), how);
       expect(await statesOf(cluster)).toEqual(["up", "up", "up"]);
       await deposit(cluster, 5);
       expect(await totalOf(cluster)).toBe(505);
@@ -142,6 +147,76 @@ export function redeploys(
     });
   });
 
+  describe("after a kill", () => {
+    it("the previous machine applies its commands, whatever the next one's version and rules", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await deposit(cluster, 10);
+      await cluster.redeploy(wallet({ fee: 1 }), KILL);
+      expect((await deposit(cluster, 10)).result).toBe(19);
+      await cluster.redeploy(wallet({ version: 2, appliesSince: 1, limit: 6 }), KILL);
+      const { index, result } = await deposit(cluster, 1);
+      expect(result).toBe(20);
+      expect((await cluster.wait(index, 3))?.count).toBe(3);
+    });
+
+    it("a refusal that needs no replay changes nothing, and the next deploy still finds the previous machine", async () => {
+      await using cluster = await start({ machine: wallet({ version: 2 }) });
+      await depositOnAll(cluster, 10);
+      await expect(cluster.redeploy(wallet({ version: 1 }), KILL)).rejects.toMatchObject(refusal(/version 2/));
+      await expect(cluster.redeploy(undefined)).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+      const next = wallet({ version: 3, limit: 6 });
+      await expect(cluster.redeploy(next, RESTORED)).rejects.toMatchObject(refusal(/commands of version 2/));
+      await cluster.redeploy(next);
+      expect(await totalOf(cluster)).toBe(10);
+    });
+
+    it("the machine that wrote the log runs, and not a later one that has only replayed it", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      await cluster.redeploy(wallet({ version: 2, appliesSince: 1, isVerbose: true }), RESTORED);
+      await cluster.redeploy(wallet({ version: 3, limit: 6 }), KILL);
+      expect(await totalOf(cluster)).toBe(10);
+    });
+
+    it("a refusal says why the previous machine has failed, and a deploy works once the fault is over", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      await cluster.faults.partition(["p1"], ["p2"], ["p3"]);
+      await expect(cluster.redeploy(wallet({ fee: 1 }), KILL)).rejects.toMatchObject(
+        refusal(/previous code cannot apply its last commands: .*faults block the links/),
+      );
+      await cluster.faults.heal();
+      await cluster.redeploy(wallet({ fee: 1 }));
+      expect(await totalOf(cluster)).toBe(10);
+    });
+
+    it("the previous machine's failure is no crash, and a machine with the old rules starts with a warning", async () => {
+      const warnings: string[] = [];
+      const log = (line: string) => void warnings.push(line);
+      const logger = { debug() {}, info() {}, warn: log, error: log };
+      await using cluster = await start({ machine: wallet({ cannotRestore: true }), logger });
+      await depositOnAll(cluster, 10);
+      await cluster.snapshot();
+      await depositOnAll(cluster, 10);
+      const events = cluster.events();
+      await cluster.redeploy(wallet({ version: 2, appliesSince: 1 }), KILL);
+      expect(await totalOf(cluster)).toBe(20);
+      expect(warnings).toEqual([expect.stringMatching(/previous code cannot apply .*unknown format.*has started/)]);
+      await cluster.stop();
+      expect((await Array.fromAsync(events)).filter(({ type }) => type === "crash")).toEqual([]);
+    });
+
+    it("an isolated peer does not hold up the previous machine, and gets the others' state later", async () => {
+      await using cluster = await start({ machine: wallet() });
+      await depositOnAll(cluster, 10);
+      await cluster.disconnect("p3");
+      await cluster.redeploy(wallet({ fee: 1 }), KILL);
+      await cluster.connect("p3");
+      const { index: minIndex } = await deposit(cluster, 10);
+      expect(await cluster.peer("p3").query("total", { ...PATIENT, consistency: "local", minIndex })).toBe(19);
+    });
+  });
+
   describe("a command that a higher version replays", () => {
     const NEXT = { version: 2, appliesSince: 1 };
     const failure = (message: RegExp) => ({ name: "LabError", message: expect.stringMatching(message) });
@@ -149,8 +224,8 @@ export function redeploys(
     it("must not throw if it has succeeded, also after a refused deploy", async () => {
       await using cluster = await start({ machine: wallet() });
       await depositOnAll(cluster, 8);
-      await expect(cluster.redeploy(wallet({ version: 2 }), KILL)).rejects.toMatchObject(refusal(/appliesSince/));
-      await expect(cluster.redeploy(wallet({ ...NEXT, limit: 6 }))).rejects.toMatchObject(
+      await expect(cluster.redeploy(wallet({ version: 2 }), RESTORED)).rejects.toMatchObject(refusal(/appliesSince/));
+      await expect(cluster.redeploy(wallet({ ...NEXT, limit: 6 }), RESTORED)).rejects.toMatchObject(
         failure(/command 8 .*returned 8.*threw RangeError: 'more than 6'.*context\.version.*checkReplay: false/s),
       );
     });
@@ -158,7 +233,7 @@ export function redeploys(
     it("must throw if it has thrown, in a durable machine too", async () => {
       await using cluster = await start({ machine: till({ limit: 6 }) });
       await expect(deposit(cluster, 8)).rejects.toThrow("more than 6");
-      await expect(cluster.redeploy(till({ version: 2 }), KILL)).rejects.toMatchObject(
+      await expect(cluster.redeploy(till({ version: 2 }), RESTORED)).rejects.toMatchObject(
         failure(/command 8 .*threw RangeError: 'more than 6'.*returned undefined/s),
       );
     });
@@ -168,7 +243,7 @@ export function redeploys(
       await expect(deposit(cluster, 8)).rejects.toThrow("more than 6");
       await depositOnAll(cluster, 5);
       const verbose = wallet({ ...NEXT, limit: 7, isVerbose: true });
-      for (const next of [wallet({ limit: 6 }), verbose, verbose]) await cluster.redeploy(next, KILL);
+      for (const next of [wallet({ limit: 6 }), verbose, verbose]) await cluster.redeploy(next, RESTORED);
       expect((await deposit(cluster, 1)).result).toEqual({ total: 6 });
     });
 
@@ -251,19 +326,24 @@ export function redeploys(
   });
 
   describe("the faults of a deploy", () => {
-    it("starts every peer, and an isolated one migrates when it is connected again", async () => {
-      await using cluster = await start({ machine: till() });
-      await depositOnAll(cluster, 5);
-      await cluster.peer("p1").pause();
-      await cluster.peer("p2").crash();
-      await cluster.disconnect("p3");
-      await cluster.redeploy(till({ version: 2 }), KILL);
-      expect([...cluster.connected]).toEqual(["p1", "p2"]);
-      const { index } = await deposit(cluster, 5);
-      expect((await cluster.wait(index, 2))?.count).toBe(2);
-      await cluster.connect("p3");
-      expect(await cluster.peer("p3").query("total", { ...PATIENT, consistency: "local", minIndex: index })).toBe(505);
-    });
+    it.for([KILL, RESTORED])(
+      "starts every peer, and an isolated one migrates when it is connected again: %o",
+      async (how) => {
+        await using cluster = await start({ machine: till() });
+        await depositOnAll(cluster, 5);
+        await cluster.peer("p1").pause();
+        await cluster.peer("p2").crash();
+        await cluster.disconnect("p3");
+        await cluster.redeploy(till({ version: 2 }), how);
+        expect([...cluster.connected]).toEqual(["p1", "p2"]);
+        const { index } = await deposit(cluster, 5);
+        expect((await cluster.wait(index, 2))?.count).toBe(2);
+        await cluster.connect("p3");
+        expect(await cluster.peer("p3").query("total", { ...PATIENT, consistency: "local", minIndex: index })).toBe(
+          505,
+        );
+      },
+    );
 
     it("a stop does not wait for a follower whose messages are all dropped", async () => {
       const warnings: string[] = [];

@@ -15,7 +15,9 @@ it("hashes a class by its source and that of its base classes", async () => {
   }
   await using cluster = await simulateCluster({ machine: named(Wallet), seed: inject("seed") });
   await cluster.one(10, 3, { retry: true });
-  await expect(cluster.redeploy(named(Edited), { kill: true })).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
+  await expect(cluster.redeploy(named(Edited), { restored: true })).rejects.toMatchObject({
+    code: "ERR_MACHINE_MODULE",
+  });
   const next = await cluster.redeploy(named(Wallet));
   expect(await next.query("total")).toBe(10);
 });

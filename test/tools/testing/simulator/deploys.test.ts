@@ -6,7 +6,9 @@ import { secretOfSeed } from "../../../../src/machine/release/secret.ts";
 import type { AnyStateMachine, ApplyContext, StateReader, StateWriter } from "../../../../src/machine/state-machine.ts";
 import { Replay } from "../../../../src/tools/testing/simulator/checks/replay.ts";
 import { stopCleanly } from "../../../../src/tools/testing/simulator/clean-stop.ts";
+import type { PlannedKill } from "../../../../src/tools/testing/simulator/deploy/plan.ts";
 import { drawPlan, type Plan } from "../../../../src/tools/testing/simulator/plan.ts";
+import { runPlan } from "../../../../src/tools/testing/simulator/run.ts";
 import { World } from "../../../../src/tools/testing/simulator/world.ts";
 
 const SEEDS = [1, 2, 3, 4, 5, 6];
@@ -144,6 +146,36 @@ test.each([
   world.deploy(next);
   expect(new Set(finish(world)).size).toBe(1);
 });
+
+/** Plays a run without other faults, whose deploy follows a kill. */
+async function deployAfterKill(seed: number, laterKills: readonly PlannedKill[]) {
+  setCommandSecret(secretOfSeed(seed));
+  const drawn = drawPlan(seed, { peers: 3, forMs: 2_000, deploys: true });
+  const plan = { ...drawn, faults: [], snapshotEvery: 1_000, deploy: { atMs: 1_000, kill: true, laterKills } };
+  const workload = { command: () => 0 };
+  const notes: string[] = [];
+  const watcher = { step() {}, note: (_peer: unknown, _at: number, text: string) => void notes.push(text) };
+  const releases = { old: { ...releaseOf(Sum), workload }, next: { ...releaseOf(StrictSum), workload } };
+  const { violation, deploys } = await runPlan(plan, releases, { watcher });
+  return { violation, deploys, notes: notes.filter((note) => note.includes("machine")) };
+}
+
+test.each([1, 2, 3])(
+  "the old machine applies its last commands after a kill, and after kills of that run (seed %i)",
+  async (seed) => {
+    const kills = [
+      { step: "start", afterMs: 1 },
+      { step: "snapshot", afterMs: 0 },
+    ] as const;
+    const starts = "the old machine starts, to apply its last commands";
+    const killed = "all peers are killed during the old machine's run";
+    expect(await deployAfterKill(seed, kills)).toEqual({
+      violation: undefined,
+      deploys: { started: 1, refused: 0, replayedByOld: 1, replayedByNew: 0 },
+      notes: [starts, killed, starts, killed, starts, "the new machine starts"],
+    });
+  },
+);
 
 test("the first release logs marks, and its run does not depend on the hash of its code", () => {
   const [one, other] = ["a-b", "edited-options-imports"].map((code) => runningWorld(1, releaseOf(Sum, code)));

@@ -52,18 +52,19 @@ describe.each([
     expect(failures).toEqual([]);
     expect(warnings).toEqual([]);
     expect(deploys?.started).toBeGreaterThan(1);
-    expect(deploys?.refused).toBe(0);
+    expect(deploys).toMatchObject({ refused: 0, replayedByNew: deploys?.started });
     expect(commands.succeeded).toBeGreaterThan(0);
   });
 
   test.each([
     ["a new version", wallet("version = 2; fee() { return 1; }")],
     ["other code with the same version", wallet("version = 1; fee() { return 1; }")],
-  ])("%s is refused after a kill, and deployed after a clean stop", async (_, machine) => {
+  ])("%s replays no old command", async (_, machine) => {
     const { failures, deploys } = await deploy(WALLET, machine, options);
     expect(failures).toEqual([]);
-    expect(deploys?.refused).toBeGreaterThan(0);
-    expect(deploys?.started).toBeGreaterThanOrEqual(deploys?.refused ?? 0);
+    expect(deploys?.started).toBeGreaterThan(1);
+    expect(deploys?.replayedByNew).toBe(0);
+    if (!options.solo) expect(deploys?.replayedByOld).toBeGreaterThan(0);
   });
 
   test.each([

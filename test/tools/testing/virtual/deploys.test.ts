@@ -56,7 +56,7 @@ function localAnswers(cluster: Pick<TestCluster, "peers">): Promise<unknown[]> {
 test("a class replays the old commands with their version, and types the cluster", async () => {
   await using cluster = await simulateCluster({ machine: Wallet });
   await cluster.propose(100);
-  const next = await cluster.redeploy(Charging, { kill: true });
+  const next = await cluster.redeploy(Charging, { restored: true });
   const { result } = await next.propose(10);
   expectTypeOf(result).toEqualTypeOf<{ balance: number }>();
   expect(result).toEqual({ balance: 109 });
@@ -68,8 +68,10 @@ test("a class is hashed by its source, its base classes and its options", async 
   await using cluster = await simulateCluster({ machine: Wallet });
   await cluster.propose(100);
   const refused = { code: "ERR_MACHINE_MODULE", message: expect.stringContaining("its version is still 1") };
-  await expect(cluster.redeploy(Edited, { kill: true })).rejects.toMatchObject(refused);
-  await expect(cluster.redeploy({ module: Wallet, options: 1 as never })).rejects.toMatchObject(refused);
+  await expect(cluster.redeploy(Edited, { restored: true })).rejects.toMatchObject(refused);
+  await expect(cluster.redeploy({ module: Wallet, options: 1 as never }, { restored: true })).rejects.toMatchObject(
+    refused,
+  );
   await cluster.redeploy(Wallet);
   await cluster.redeploy(Edited);
   expect(await cluster.query("balance")).toBe(100);
@@ -110,22 +112,25 @@ test("replicas that differ because one has replayed more old commands fail the c
   const cluster = await simulateCluster({ machine: Wallet });
   await cluster.one(100, 3);
   await cluster.peer("p1").snapshot();
-  await cluster.redeploy(Careless, { kill: true });
+  await cluster.redeploy(Careless, { restored: true });
   await cluster.query("balance");
   await expect(cluster.stop()).rejects.toThrow("The cause is probably the deploy");
 });
 
-test("a follower that was cut off migrates at the same entry when it returns", async () => {
-  await using cluster = await simulateCluster({ machine: Stored });
-  await cluster.one(1, 3);
-  await cluster.faults.isolate("p3");
-  await cluster.session().propose(2);
-  const next = await cluster.redeploy(InCents, { kill: true });
-  await next.session().propose(5);
-  await next.faults.heal();
-  await next.clock.advance(2_000);
-  expect(await localAnswers(next)).toEqual([305, 305, 305]);
-});
+test.each([false, true])(
+  "a follower that was cut off migrates at the same entry when it returns (restored: %s)",
+  async (restored) => {
+    await using cluster = await simulateCluster({ machine: Stored });
+    await cluster.one(1, 3);
+    await cluster.faults.isolate("p3");
+    await cluster.session().propose(2);
+    const next = await cluster.redeploy(InCents, { kill: true, restored });
+    await next.session().propose(5);
+    await next.faults.heal();
+    await next.clock.advance(2_000);
+    expect(await localAnswers(next)).toEqual([305, 305, 305]);
+  },
+);
 
 test("a migration that throws is refused, and the previous machine goes on under all checks", async () => {
   class Failing extends InCents {

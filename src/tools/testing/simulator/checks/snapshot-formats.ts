@@ -25,6 +25,11 @@ const DECODERS: readonly ((bytes: Buffer) => unknown)[] = [
   readMessagePack,
 ];
 
+/** Stands for a content whose objects refer to each other on too many paths to follow. */
+export const TOO_MANY_PATHS = Symbol("too many paths");
+/** How many paths to objects are followed in a snapshot. A tree has at most one for each byte. */
+const MAX_PATHS = { base: 100_000, perByte: 10 } as const;
+
 /** The bytes without their compression, if they have one of `node:zlib`. */
 export function decompress(bytes: Uint8Array): Buffer {
   return firstSuccess(DECOMPRESSORS, bytes)?.value ?? Buffer.from(bytes);
@@ -33,7 +38,10 @@ export function decompress(bytes: Uint8Array): Buffer {
 /** The content of a snapshot of `state`, or in JSON, JSON lines, MessagePack or the format of `node:v8`; undefined for any other. */
 export function decodeSnapshot(bytes: Buffer): { readonly value: unknown } | undefined {
   const decoded = firstSuccess(DECODERS, bytes);
-  return decoded && { value: toPlain(decoded.value, []) };
+  if (decoded === undefined) return undefined;
+  const paths = { left: MAX_PATHS.base + MAX_PATHS.perByte * bytes.length };
+  const value = toPlain(decoded.value, [], paths);
+  return { value: paths.left < 0 ? TOO_MANY_PATHS : value };
 }
 
 /** A text that is equal for decoded snapshots that differ only in the order of their items and keys. */
@@ -103,12 +111,13 @@ function readMessagePack(bytes: Buffer): unknown {
   return value;
 }
 
-/** Turns Maps and Sets into arrays, and cuts cycles. */
-function toPlain(value: unknown, parents: readonly unknown[]): unknown {
+/** Turns Maps and Sets into arrays, and cuts cycles. The result is incomplete if `paths.left` ends below 0. */
+function toPlain(value: unknown, parents: readonly unknown[], paths: { left: number }): unknown {
   if (!isObject(value)) return value;
   if (parents.includes(value)) return "[Circular]";
+  if (--paths.left < 0) return undefined;
   if (Error.isError(value)) return String(value);
-  const convert = (inner: unknown) => toPlain(inner, [...parents, value]);
+  const convert = (inner: unknown) => toPlain(inner, [...parents, value], paths);
   if (Array.isArray(value) || types.isMap(value) || types.isSet(value))
     return Array.from<unknown, unknown>(value, convert);
   return isRecord(value)

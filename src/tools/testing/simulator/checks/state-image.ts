@@ -9,7 +9,7 @@ import { restoreMachine } from "../../../../machine/state-field/restore.ts";
 import type { StateMachine } from "../../../../machine/state-machine.ts";
 import { compareOutcomes, type Mismatch } from "../../difference.ts";
 import { Pulse } from "../pulse.ts";
-import { alignedTo, decodeSnapshot, decompress, withoutOrder } from "./snapshot-formats.ts";
+import { alignedTo, decodeSnapshot, decompress, TOO_MANY_PATHS, withoutOrder } from "./snapshot-formats.ts";
 
 /** A machine's whole state: its snapshot, or the entries of a durable one. */
 export type StateImage = Uint8Array | readonly (readonly [key: string, value: unknown])[];
@@ -54,6 +54,7 @@ export function compareImages(one: StateImage, other: StateImage, tolerance?: To
   const [mine, theirs] = [decompress(one), decompress(other)];
   const [first, second] = [decodeSnapshot(mine), decodeSnapshot(theirs)];
   if (first !== undefined && second !== undefined) {
+    if (first.value === TOO_MANY_PATHS || second.value === TOO_MANY_PATHS) return undefined;
     if (tolerance.isOrdered) return compareValues(first.value, second.value);
     if (withoutOrder(first.value) === withoutOrder(second.value)) return undefined;
     return compareValues(first.value, alignedTo(first.value, second.value));

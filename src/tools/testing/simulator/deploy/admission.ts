@@ -26,15 +26,19 @@ export function refusalOn({ machine, stateIndex, lastCommand }: OldStore, next: 
   return refusalOf(() => admit({ machine: next, checks: checksOf(true) }, [store]));
 }
 
-/** Runs a start. @returns the error with which it is refused, if it is. */
-export function refusalOf(start: () => void): RaftError | undefined {
+function refusalOf(start: () => void): RaftError | undefined {
   try {
     start();
     return undefined;
   } catch (error) {
-    if (error instanceof RaftError && error.code === "ERR_MACHINE_MODULE") return error;
-    throw error;
+    return asRefusal(error);
   }
+}
+
+/** @returns the error of a start, if it is a refusal. @throws any other error. */
+export function asRefusal(error: unknown): RaftError {
+  if (error instanceof RaftError && error.code === "ERR_MACHINE_MODULE") return error;
+  throw error;
 }
 
 /** The violation for a deploy that has no way on. */

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import { headlineOf } from "../../../../base/errors/thrown.ts";
 import type { Applied } from "../../../../machine/apply.ts";
 import { type Entry, runAt, watchSteps } from "../../../../machine/clock/command-clock.ts";
@@ -10,7 +9,7 @@ import { describeInput, explainMismatch, mismatchOf, type Outcome, outcomeFrom }
 import { type LoggedCommand, Replay } from "../checks/replay.ts";
 import { checkSameSuccess } from "../checks/replayed.ts";
 import { checkRestores } from "../checks/restores.ts";
-import { chunksOf, compareImages, type StateImage } from "../checks/state-image.ts";
+import { compareImages, type StateImage } from "../checks/state-image.ts";
 import { Violation } from "../checks/violation.ts";
 import { checkInvariant } from "../checks/workload-check.ts";
 import type { Workload } from "../workload.ts";
@@ -19,8 +18,9 @@ import { type Handover, originOf } from "./handover.ts";
 import { NO_STATE, type OldState, oldStatesOf } from "./old-states.ts";
 
 /*
- * The peers of a cluster have taken their last snapshots at different entries. After a deploy, each restores its own,
- * and the new machine applies the old commands after it. So all these ways must lead to one state:
+ * The old machine normally applies its last commands before a deploy. A restored backup lacks its code, so a new machine
+ * with `appliesSince` then loads a snapshot of any entry, and applies the old commands after it. All these ways must lead
+ * to one state:
  *
  *     old machine   1 ── 2 ── 3 ── 4          the state that clients have seen
  *                        │         │ restore
@@ -32,9 +32,9 @@ import { NO_STATE, type OldState, oldStatesOf } from "./old-states.ts";
 /** How much later than the first a second peer starts. */
 const LATER_MS = 1_234;
 
-const PEERS_DIFFER = "After a kill, or if it lags, a peer replays old commands, and then differs from the others.";
-const EFFECT_CHANGES =
-  "After a kill, the peers replay old commands, which then lose the effect that clients have seen.";
+const WHEN = "Where the old code is not kept, as in a restored backup,";
+const PEERS_DIFFER = `${WHEN} each peer replays old commands from its own snapshot, and then differs from the others.`;
+const EFFECT_CHANGES = `${WHEN} the peers replay old commands, which then lose the effect that clients have seen.`;
 const UNCOMPARED =
   "the states after the deploy were never compared, since two snapshots of one state differ, as encrypted ones do. " +
   "Only results and answers were. To compare the states, simulate with options under which snapshot() repeats";
@@ -70,10 +70,10 @@ export interface Deploy extends SimulatedDeploy {
 
 /** The ways on which the new machine may take over. All lead to the same state. */
 export interface Handovers {
-  /** After a clean stop, which leaves no command to replay. */
+  /** After the old machine has applied all its commands, and has stopped cleanly. */
   readonly afterStop: Handover;
-  /** After a kill that leaves all commands to replay. Undefined if such a start is refused. */
-  readonly afterKill: Handover | undefined;
+  /** After a restore that leaves all commands to the new machine. Undefined if such a start is refused. */
+  readonly afterRestore: Handover | undefined;
   /** What the check has had to leave out. */
   readonly warnings: readonly string[];
 }
@@ -98,26 +98,14 @@ export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers 
   const replays = refusalFrom(NO_STATE) === undefined;
   const comparison = new Comparison(next, to, afterStop);
   comparison.checkSecondPeer();
-  const checks = { comparesResults: compareResults, comparesStates: !to.storesState || keepsShape(deploy, from, to) };
-  if (replays) for (const state of earlier) comparison.checkReplayFrom(state, checks);
+  if (replays) for (const state of earlier) comparison.checkReplayFrom(state, compareResults);
   if (last !== NO_STATE) {
     checkFirstInvariant(next, afterStop);
     if (checksRestores && !to.isDurable) checkOldSnapshot(next, afterStop, earlier.at(-2) ?? last);
   }
-  // The peers of a machine with `state` take one way together, so no two ways need to agree.
-  const afterKill = replays ? { ...afterStop, state: to.storesState ? last : NO_STATE } : undefined;
-  return { afterStop, afterKill, warnings: comparison.warnings };
-}
-
-/**
- * Whether a new machine with `state` takes the old one's state as it is, and begins with the same. Otherwise a correct
- * replay may give another state, and all peers continue from that of one peer; see cluster/deploy/conversion.ts.
- */
-function keepsShape({ old, next }: SimulatedDeploy, from: Declaration, to: Declaration): boolean {
-  const machine = next.createMachine() as StateMachine;
-  if (!from.storesState || (to.version > from.version && "migrate" in machine)) return false;
-  // The first chunk is the header, which has the version.
-  return isDeepStrictEqual(chunksOf(old.createMachine() as StateMachine).slice(1), chunksOf(machine).slice(1));
+  // The peers of a machine with `state` take one way together, so two ways may leave its items in different orders.
+  const afterRestore = replays ? { ...afterStop, state: to.storesState ? last : NO_STATE } : undefined;
+  return { afterStop, afterRestore, warnings: comparison.warnings };
 }
 
 function takeOver({ createMachine }: SimulatedRelease, handover: Handover): Replay {
@@ -133,13 +121,6 @@ function imageOf(taken: Replay, { state }: Handover): StateImage {
     const problem = `the new machine cannot take a snapshot after it has taken over the old machine's ${old}`;
     throw new Violation("no crash of the code", `${problem}: ${headlineOf(error)}`);
   }
-}
-
-interface ReplayChecks {
-  /** Whether each command must succeed or throw as it did. */
-  readonly comparesResults: boolean;
-  /** Whether the replay must give the state that a clean stop leaves. */
-  readonly comparesStates: boolean;
 }
 
 /** Compares the state after other handovers with that after a clean stop. */
@@ -174,16 +155,17 @@ class Comparison {
   }
 
   /**
+   * @param comparesResults whether each command must succeed or throw as it did.
    * @throws Violation unless a peer that starts from an earlier state, and replays the rest, gets the same state.
    */
-  checkReplayFrom(state: OldState, { comparesResults, comparesStates }: ReplayChecks): void {
+  checkReplayFrom(state: OldState, comparesResults: boolean): void {
     let evidence: string | undefined;
     const onReplayed = (logged: LoggedCommand, applied: Applied) => {
       const outcome = outcomeFrom(applied);
       if (comparesResults) checkSameSuccess(logged, outcome, KEEP_OUTCOME);
       evidence ??= describeOtherResult(logged, outcome);
     };
-    const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed }, comparesStates);
+    const mismatch = this.#mismatchAfter({ ...this.#afterStop, state, onReplayed });
     if (mismatch === undefined) return;
     const replayed = state === NO_STATE ? "the old commands" : `the old commands after entry ${state.index}`;
     const headline = `replaying ${replayed} gives another state than ${this.#taking} the old machine's state`;
@@ -205,17 +187,18 @@ class Comparison {
     if (version === oldVersion) {
       return `Both machines have version ${version} and the same file, so a start cannot see that the rules have changed. Raise version.`;
     }
-    const conversion = state === NO_STATE ? "the initial state and restore()" : "restore()";
+    const loading = storesState ? "migrate()" : "restore()";
+    const conversion = state === NO_STATE ? `the initial state and ${loading}` : loading;
     const rule = isDurable
       ? "must write what the old machine wrote, since it runs before migrate()"
-      : `must keep the old rules${storesState ? "" : `, and agree with ${conversion} on what is new`}`;
+      : `must keep the old rules, and agree with ${conversion} on what is new`;
     return `If context.version is ${oldVersion}, apply() ${rule}. Or remove appliesSince, so that such a start is refused.`;
   }
 
-  #mismatchAfter(handover: Handover, compares = true): Mismatch | undefined {
+  #mismatchAfter(handover: Handover): Mismatch | undefined {
     // The handover must not throw, even if there is nothing to compare.
     const image = imageOf(takeOver(this.#next, handover), handover);
-    return compares && this.#expected ? this.#compare(image, this.#expected) : undefined;
+    return this.#expected ? this.#compare(image, this.#expected) : undefined;
   }
 
   #compare(one: StateImage, other: StateImage): Mismatch | undefined {

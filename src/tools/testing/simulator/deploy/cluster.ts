@@ -1,4 +1,6 @@
+import { startRelease } from "../../../../actors/supervision/start/deploy-sequence.ts";
 import type { RaftError } from "../../../../base/errors/errors.ts";
+import type { Obstacle } from "../../../../cluster/deploy/obstacle.ts";
 import type { Entry } from "../../../../machine/clock/command-clock.ts";
 import type { CallCounts } from "../call-counts.ts";
 import type { LoggedCommand } from "../checks/replay.ts";
@@ -11,15 +13,19 @@ import { BEGIN_MS } from "../sim-clock.ts";
 import type { SoloStep } from "../solo/steps.ts";
 import { customSteps, type NextStep } from "../workload.ts";
 import type { World } from "../world.ts";
-import { refusalOf, refusedAfterStop } from "./admission.ts";
+import { asRefusal, refusedAfterStop } from "./admission.ts";
 import { checkDeploy, type SimulatedRelease } from "./check.ts";
-import type { DeployCounts, PlannedDeploy } from "./plan.ts";
+import { runOldMachine } from "./old-run.ts";
+import { noDeploys, type PlannedDeploy, type PlannedKill } from "./plan.ts";
 import { stepOfCommand } from "./steps.ts";
+
+/** Ends a start whose process is killed. */
+const KILLED = Symbol("killed");
 
 /** A cluster that begins with an old machine and its workload, and deploys a new one while the faults go on. */
 export class DeployScenario implements Scenario {
   readonly world: World;
-  readonly deploys: DeployCounts = { started: 0, refused: 0 };
+  readonly deploys = noDeploys();
   commandsBeforeDeploy: CallCounts | undefined;
   warnings: readonly string[] = [];
   readonly #old: SimulatedRelease;
@@ -86,11 +92,11 @@ export class DeployScenario implements Scenario {
     return queue.now - plan.deploy.atMs;
   }
 
-  async #deploy({ kill }: PlannedDeploy): Promise<void> {
+  async #deploy({ kill, laterKills }: PlannedDeploy): Promise<void> {
     this.world.clients.suspend();
     this.commandsBeforeDeploy = this.counts.commands;
     await this.#stop(kill);
-    if (this.#startNext() !== undefined) {
+    if ((await this.#startRelease(laterKills)) !== undefined) {
       this.deploys.refused++;
       const refusal = await this.#retry();
       if (refusal !== undefined) throw refusedAfterStop(refusal);
@@ -111,7 +117,7 @@ export class DeployScenario implements Scenario {
     await awaitEqualLogs(this.#oldScenario, sound);
     await this.#stop(false);
     resumeFaults();
-    return this.#startNext();
+    return this.#startRelease([]);
   }
 
   async #stop(kill: boolean): Promise<void> {
@@ -119,28 +125,59 @@ export class DeployScenario implements Scenario {
     world.note(kill ? "all peers are killed for the deploy" : "all peers stop for the deploy");
     if (kill) world.stopPeers();
     else await stopCleanly(world);
-    const { model } = this.#old.workload;
-    if (model !== undefined) world.checker.checkModel(model);
+    this.#checkOldModel();
   }
 
-  /** @returns the error if the start is refused. */
-  #startNext(): RaftError | undefined {
+  #checkOldModel(): void {
+    const { model } = this.#old.workload;
+    if (model !== undefined) this.world.checker.checkModel(model);
+  }
+
+  /** Starts the new machine as production does, and again after each kill. @returns the error if it is refused. */
+  async #startRelease([kill, ...laterKills]: readonly PlannedKill[]): Promise<RaftError | undefined> {
+    const { world } = this;
+    try {
+      await startRelease({
+        startUnlessDeferred: async () => {
+          const previous = world.previousOf(this.#releaseOf(this.#next));
+          if (previous === undefined) this.#startNext(undefined);
+          return previous;
+        },
+        runPrevious: async (previous) => {
+          const { isKilled, obstacle } = await runOldMachine(world, previous, kill);
+          this.#checkOldModel();
+          if (isKilled) throw KILLED;
+          if (obstacle === undefined) this.deploys.replayedByOld = 1;
+          return obstacle;
+        },
+        start: async (obstacle) => this.#startNext(obstacle),
+        warn: ({ message }) => world.note(message),
+      });
+      return undefined;
+    } catch (error) {
+      return error === KILLED ? this.#startRelease(laterKills) : asRefusal(error);
+    }
+  }
+
+  /** @throws RaftError `ERR_MACHINE_MODULE` if the start is refused. */
+  #startNext(obstacle: Obstacle | undefined): void {
     const { world } = this;
     const lastTime = this.#oldCommands.at(-1)?.context.time ?? 0;
     const time = Math.max(lastTime, Math.floor(BEGIN_MS + world.queue.now));
     // The peers restore before the first entry is committed, and could not explain a failure as well.
     this.#check({ index: world.checker.commits.lastIndex + 1, time }, false);
     const onTakeover = (mark: Entry) => this.#check(mark, true);
-    const refusal = refusalOf(() => world.deploy({ ...this.#releaseOf(this.#next), onTakeover }));
-    if (refusal === undefined) world.note("the new machine starts");
-    return refusal;
+    world.deploy({ ...this.#releaseOf(this.#next), onTakeover, obstacle });
+    world.note("the new machine starts");
   }
 
   #check(mark: Entry, checksRestores: boolean): void {
     this.#mark = mark;
     const { compareResults } = this.#options;
     const deploy = { old: this.#old, next: this.#next, commands: this.#oldCommands, mark, compareResults };
-    this.warnings = checkDeploy(deploy, checksRestores).warnings;
+    const { warnings, afterRestore } = checkDeploy(deploy, checksRestores);
+    this.warnings = warnings;
+    if (afterRestore !== undefined) this.deploys.replayedByNew = 1;
   }
 
   #releaseOf({ createMachine, workload }: SimulatedRelease): Release {

@@ -10,7 +10,7 @@ import { Violation } from "../checks/violation.ts";
 import { checkInvariant } from "../checks/workload-check.ts";
 import { checkDeploy, type SimulatedDeploy, type SimulatedRelease } from "../deploy/check.ts";
 import { originOf } from "../deploy/handover.ts";
-import type { DeployCounts } from "../deploy/plan.ts";
+import { noDeploys } from "../deploy/plan.ts";
 import { blameOldMachine, drawDeployStep } from "../deploy/steps.ts";
 import { Draw } from "../draw.ts";
 import type { Evidence } from "../evidence.ts";
@@ -64,7 +64,7 @@ export class SoloRun {
   readonly #clock: SoloClock;
   readonly #steps: SoloStep[] = [];
   readonly #hash = new TraceHash();
-  readonly #deploys: DeployCounts = { started: 0, refused: 0 };
+  readonly #deploys = noDeploys();
   #commandsBeforeDeploy: CallCounts | undefined;
   /** The warnings of the old machine and of its deploy, once it is replaced. */
   #oldWarnings: readonly string[] = [];
@@ -137,8 +137,8 @@ export class SoloRun {
   }
 
   /**
-   * Plays both kinds of deploy at once. The full replay takes over after a clean stop. The replica does after a kill,
-   * unless that start is refused.
+   * Plays both kinds of deploy at once. The full replay takes over after a clean stop. The replica does after a
+   * restore, unless that start is refused.
    */
   #deploy(simulated: SimulatedDeploy, { index, atMs }: SoloStep): Instances {
     Pulse.current.step(atMs);
@@ -147,11 +147,11 @@ export class SoloRun {
     const mark = { index, time: this.#clock.now };
     const { compareResults, length } = this.#plan;
     const handovers = checkDeploy({ ...simulated, commands, mark, compareResults }, length <= MAX_FINISHED);
-    const { afterStop, afterKill = afterStop } = handovers;
-    if (handovers.afterKill === undefined) this.#deploys.refused++;
+    const { afterStop, afterRestore = afterStop } = handovers;
+    if (handovers.afterRestore !== undefined) this.#deploys.replayedByNew++;
     this.#deploys.started++;
     this.#oldWarnings = [...warnings, ...handovers.warnings];
-    const origins = { fullReplay: originOf(afterStop), replica: originOf(afterKill) };
+    const origins = { fullReplay: originOf(afterStop), replica: originOf(afterRestore) };
     this.#phase = this.#phaseOf(simulated.next, origins.fullReplay);
     return new Instances(simulated.next.createMachine, this.#phase.states, () => this.#clock.now, origins);
   }
