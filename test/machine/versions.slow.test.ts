@@ -231,9 +231,9 @@ describe("with appliesSince", () => {
     }
   });
 
-  test("one peer that lags needs the previous code, even if the commands are only in the others' logs", async () => {
+  test.each([false, true])("a peer that has missed a deploy gets the others' state (durable: %s)", async (durable) => {
     const directory = temporaryFolder();
-    const first = await deploy(directory, { version: 1 });
+    const first = await deploy(directory, { durable, version: 1 });
     await balanceOf(first);
     const [lagging, ...others] = first.peers;
     await lagging?.stop();
@@ -244,10 +244,10 @@ describe("with appliesSince", () => {
       await peer.snapshot();
     }
     await first.stop();
-    const next = { version: 2, appliesSince: 2 };
-    const { message } = await raftError(deploy(directory, next, { snapshotEvery: 0 }));
-    expect(message).toMatch(/p1 has commands of version 1/);
-    expect(await balanceOf(await deploy(directory, next))).toMatchObject({ total: 99 });
+    forgetCode(directory);
+    const second = await deploy(directory, { durable, version: 2, appliesSince: 2 });
+    await pay(second, 100);
+    expect(await balanceOf(second)).toMatchObject({ total: 197, versions: [1, 2] });
   });
 
   test("a new peer and a backup need no rules that a start does not need", async () => {

@@ -33,8 +33,9 @@ export interface PreviousCode {
 export function admit(release: Release, stores: readonly StoredVersions[], voters = stores.length): Admission {
   const { machine, checks, obstacle } = release;
   if (checks.names) checkNames(machine, stores);
-  const admission = checkVersions(machine, stores, obstacle);
-  if (checks.code) checkCode(machine, withStateOf(sourceOf(release, stores), stores), voters, obstacle);
+  const source = sourceOf(release, stores);
+  const admission = checkVersions(machine, stores, obstacle, source);
+  if (checks.code) checkCode(machine, withStateOf(source, stores), voters, obstacle);
   return admission;
 }
 

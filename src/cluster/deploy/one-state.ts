@@ -1,7 +1,7 @@
 import { findOtherCode } from "./code-check.ts";
 import { convertsEarly, mayConvert } from "./conversion.ts";
 import type { Release } from "./release.ts";
-import type { StoredVersions } from "./version-check.ts";
+import { replayedFrom, type StoredVersions } from "./version-check.ts";
 
 /*
  * The peers' snapshots are staggered, so after a kill each has another part of the log to replay. If the code has changed,
@@ -70,6 +70,9 @@ function mayReplayOtherwise(release: Release, from: StoredVersions, logs: readon
   const { machine, checks } = release;
   if (precedesAcceptance(from, logs) || mayConvert(release, from, logs)) return true;
   if (logs.some((log) => findOtherCode(machine, [{ ...log, state: from.state }]).length > 0)) return true;
+  const replayed = logs.flatMap((log) => replayedFrom(log, [{ ...from, catchesUp: true }], machine.appliesSince));
+  if (replayed.some(({ version, lastCommand }) => version < machine.appliesSince && lastCommand > indexOf(from)))
+    return true;
   if (checks.code) return false;
   // The start may accept a change that the hash misses, such as that of a package.
   return logs.some(({ runs }) => runs.some(({ lastCommand }) => lastCommand > indexOf(from)));

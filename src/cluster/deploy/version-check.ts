@@ -48,6 +48,7 @@ export interface Replayed {
 /**
  * Checks the versions in the stores of one cluster.
  * @param obstacle see `Release`.
+ * @param source see `sourceOf`. A peer that cannot apply commands which this store's state includes gets that state instead.
  * @returns see `Admission`.
  * @throws RaftError `ERR_MACHINE_MODULE`, which says how to go on.
  */
@@ -55,6 +56,7 @@ export function checkVersions(
   machine: Declaration,
   stores: readonly StoredVersions[],
   obstacle?: Obstacle,
+  source?: StoredVersions,
 ): { readonly previous: number; readonly warning: RaftError | undefined } {
   const { version, inheritsVersion, appliesSince } = machine;
   const oldest = inheritsVersion ? version : appliesSince;
@@ -65,7 +67,9 @@ export function checkVersions(
   if (unusable !== undefined) throw withWayBack(unusable, machine, stores);
   // The advice must name the newest version that is too new, or else the oldest.
   const rank = (commands: Replayed) => (commands.version > version ? -commands.version : commands.version);
+  const isInSource = ({ isAssumed, lastCommand }: Replayed) => !isAssumed && lastCommand <= (source?.state?.index ?? 0);
   for (const commands of replayed.toSorted((one, other) => rank(one) - rank(other))) {
+    if (commands.version < appliesSince && isInSource(commands)) continue;
     const refusal = refuseCommands(machine, commands.version, commands.store, obstacle);
     const tag = commands.version > version ? undefined : "needs-snapshot";
     if (refusal !== undefined)
