@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import Wallet from "../../examples/wallet-machine.ts";
 import { raftError, temporaryFolder } from "../actors/fixtures/cluster.ts";
-import { balanceOf, deploy, kill, pay } from "./fixtures/releases.ts";
+import { balanceOf, deploy, forgetCode, kill, pay } from "./fixtures/releases.ts";
 
 test("the guide's wallet takes its fee only from new payments", () => {
   const wallet = new Wallet();
@@ -14,6 +14,7 @@ test("a command keeps its meaning through a kill, a refused release and a migrat
   const first = await deploy(directory, { durable: true, version: 1 });
   await pay(first, 100, 100);
   await kill(first);
+  forgetCode(directory);
 
   const refusal = await raftError(deploy(directory, { durable: true, version: 2 }));
   expect(refusal.code).toBe("ERR_MACHINE_MODULE");

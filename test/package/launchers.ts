@@ -54,8 +54,7 @@ const APPS = {
       restore(chunks) { this.runs = Number(Buffer.concat([...chunks]).toString()); }
     }`,
     start: `
-      // A watcher kills the app, and the edits keep the meaning of its commands.
-      const handle = await flotilla.Supervisor.start({ ...options, machine: url, checkReplay: false });
+      const handle = await flotilla.Supervisor.start({ ...options, machine: url });
       const cluster = handle;
       const add = () => handle.session().propose(1).then(() => handle.query("runs"));`,
   },

@@ -228,7 +228,7 @@ describe("if the previous code fails, nothing is lost", () => {
     await first.stop();
     for (const peer of ["p1", "p3"]) rmSync(join(app.directory, peer, "evidence"), { force: true });
     app.write({ "shop.mjs": shop(10), fee: "2" });
-    expect((await raftError(app.start())).message).toMatch(/on p2 gives other results/);
+    expect((await raftError(app.start())).message).toMatch(/gives other results than the earlier run/);
     app.write({ fee: "1" });
     expect(await app.deposit()).toBe(189);
   });
