@@ -6,15 +6,18 @@ import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import type { KeptModules } from "../../machine/loading/kept-modules.ts";
 import { ModuleRecorder } from "../../machine/loading/module-recorder.ts";
 import { serveModules } from "../../machine/loading/serve-modules.ts";
+import type { MachineNames } from "../../machine/release/names.ts";
 import { versionNumber } from "../../machine/release/version-number.ts";
 import type { Declaration } from "../../machine/release/versions.ts";
 import type { PeerData, PeerEvent } from "../shared/protocol.ts";
 
 // Loads a peer's state machine from the project or from kept code, and learns which modules it consists of.
 
+const NEEDS_PRELOADS = "it needs the app's flags --import or --require, whose modules are not kept";
+
 export interface LoadedCode extends LoadedMachine {
-  /** Undefined if they cannot be recorded. */
-  readonly modules: KeptModules | undefined;
+  /** The modules, or why they cannot run again. */
+  readonly modules: KeptModules | string;
 }
 
 /** @throws RaftError as `loadMachine` does. */
@@ -28,7 +31,9 @@ export async function loadCode(
     loadMachine({ ...spec, onImport }, data.leftOut, data.identity.cluster, data.former, calls);
   if (spec.kept === undefined) {
     const recorder = new ModuleRecorder(spec.module ?? "");
-    return { ...(await load(() => recorder.start())), modules: recorder.finish() };
+    const loaded = await load(() => recorder.start());
+    const modules = recorder.finish();
+    return { ...loaded, modules: data.hasPreloads ? NEEDS_PRELOADS : modules };
   }
   let hasLoaded = false;
   serveModules(spec.kept, (error) => {
@@ -47,16 +52,16 @@ export async function loadCode(
   return { ...loaded, modules: spec.kept.modules };
 }
 
-/** Undefined if the peer's directory is temporary, or the system cannot tell who owns a file, as on Windows. */
+/**
+ * Undefined if the peer's directory is temporary or only read, or if the system cannot tell who owns a file, as on Windows.
+ * @param stored the names that the store has recorded.
+ */
 export function keeperOf(
-  data: PeerData,
+  { path, settings }: PeerData,
+  stored: MachineNames | undefined,
   machine: Declaration,
-  modules: KeptModules | undefined,
+  modules: KeptModules | string,
 ): CodeKeeper | undefined {
-  const { path, settings } = data;
-  if (!settings.isLasting || process.geteuid === undefined) return undefined;
-  const kept = data.hasPreloads
-    ? "it needs the app's flags --import or --require, whose modules are not kept"
-    : (modules ?? "its module is no file, or this runtime cannot record modules");
-  return new CodeKeeper(path, machine, kept, settings.machine.options);
+  if (!settings.isLasting || settings.isReadOnly || process.geteuid === undefined) return undefined;
+  return new CodeKeeper(path, stored?.keepsCode === true, machine, modules, settings.machine.options);
 }

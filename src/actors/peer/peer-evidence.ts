@@ -6,15 +6,24 @@ import {
   removeEvidence,
 } from "../../cluster/deploy/replay/evidence-file.ts";
 import type { EvidenceOptions } from "../../cluster/deploy/replay/replay-check.ts";
+import type { Declaration } from "../../machine/release/versions.ts";
 import type { Gate } from "../../storage/gate.ts";
 import type { Fence } from "../../storage/lock/fence.ts";
 import type { PeerData } from "../shared/protocol.ts";
 
 // Like the store's files, the file of the evidence is used inside the gate, so that a disk that hangs is noticed.
 
-/** Reads the peer's evidence, if replays are checked. */
-export function findEvidence({ path, identity, settings }: PeerData, gate: Gate): FoundEvidence {
-  return settings.checks.results ? gate.run(() => readEvidence(path, identity.store)) : {};
+/**
+ * Reads the peer's evidence, if this replay is checked. That of a durable machine binds only kept code, which runs among
+ * another release's files, and whose failure ends no start by itself.
+ */
+export function findEvidence(
+  { path, identity, settings }: PeerData,
+  gate: Gate,
+  { isDurable }: Declaration,
+): FoundEvidence {
+  const isChecked = settings.checks.results && (!isDurable || settings.machine.kept !== undefined);
+  return isChecked ? gate.run(() => readEvidence(path, identity.store)) : {};
 }
 
 /**

@@ -1,3 +1,5 @@
+import { RaftError } from "../../base/errors/errors.ts";
+
 /** Why the previous code has not applied its last commands at a start. */
 export interface Obstacle {
   /**
@@ -23,7 +25,7 @@ export const NO_COPY: Obstacle = {
 const MAX_NAMED = 5;
 
 /** One or two sentences without the final period. */
-export function describeObstacle({ why, changed }: Obstacle): string {
+function describeObstacle({ why, changed }: Obstacle): string {
   const reason = `The previous code cannot apply its last commands: ${why}`;
   if (changed.length === 0) return reason;
   const others = changed.length > MAX_NAMED ? ` and ${changed.length - MAX_NAMED} more` : "";
@@ -33,4 +35,9 @@ export function describeObstacle({ why, changed }: Obstacle): string {
 /** The problem of a refusal, followed by the obstacle if there is one. */
 export function withObstacle(problem: string, obstacle: Obstacle | undefined): string {
   return obstacle === undefined ? problem : `${problem}. ${describeObstacle(obstacle)}`;
+}
+
+/** The warning of a start that has gone on although kept code could not run. */
+export function startedDespite(obstacle: Obstacle): RaftError {
+  return new RaftError("ERR_MACHINE_MODULE", `${describeObstacle(obstacle)}. The new code has started without that`);
 }

@@ -8,7 +8,7 @@ type Compile = (this: unknown, source: string, file: string, format?: string, ..
 const commonJs = Module.prototype as unknown as { _compile: Compile };
 
 /** A reused thread loads a module only for its first cluster. */
-const recorded = new Map<string, KeptModules>();
+const recorded = new Map<string, KeptModules | string>();
 
 /**
  * Records the modules that a state machine loads, up to the end of its constructor. flotilla's own are left out, as are the
@@ -18,7 +18,10 @@ export class ModuleRecorder {
   readonly #href: string;
   #root = "";
   #entry: string | undefined;
-  readonly #texts = new Map<string, KeptModule>();
+  readonly #texts = new Map<string, Extract<KeptModule, { source: string }>>();
+  /** The URL under which each file was loaded, and the files that were loaded as two modules. */
+  readonly #urls = new Map<string, string>();
+  readonly #doubled = new Set<string>();
   readonly #links = new Map<string, Map<string, string>>();
   /** The files that have resolved a specifier, and those that were the result. */
   readonly #parents = new Set<string>();
@@ -43,11 +46,11 @@ export class ModuleRecorder {
     };
   }
 
-  /** Ends the recording. @returns undefined if the module is no file of the user's, or this runtime cannot record it. */
-  finish(): KeptModules | undefined {
+  /** Ends the recording. @returns the modules, or why they cannot run again. */
+  finish(): KeptModules | string {
     this.#stop?.();
     if (this.#entry !== undefined) recorded.set(this.#href, this.#reachedFrom(this.#entry));
-    return recorded.get(this.#href);
+    return recorded.get(this.#href) ?? "its module is no file, or this runtime cannot record modules";
   }
 
   #watchHooks(): () => void {
@@ -71,7 +74,8 @@ export class ModuleRecorder {
         const name = nameOf(url, this.#root);
         if (name === undefined || source == null || format === "addon" || format === "wasm") return result;
         const text = typeof source === "string" ? source : new TextDecoder().decode(source);
-        this.#texts.set(name, { format: format ?? undefined, source: text });
+        if (this.#urls.getOrInsert(name, url) !== url) this.#doubled.add(name);
+        this.#note(name, text, format ?? undefined);
         return result;
       },
     });
@@ -82,7 +86,7 @@ export class ModuleRecorder {
   #watchCommonJs(): () => void {
     const compile = commonJs._compile;
     const note = (source: string, file: string, format: string | undefined) =>
-      void this.#texts.set(relative(this.#root, file), { format, source });
+      this.#note(relative(this.#root, file), source, format);
     const wrapper: Compile = function (source, file, ...rest) {
       note(source, file, rest[0]);
       return compile.call(this, source, file, ...rest);
@@ -94,8 +98,16 @@ export class ModuleRecorder {
     };
   }
 
+  /** tsx compiles a file that is both imported and required to two modules. Node.js makes one of a single text. */
+  #note(name: string, source: string, format: string | undefined): void {
+    const before = this.#texts.get(name);
+    const isSame = before?.source === source;
+    if (before !== undefined && !isSame && isEsModule(before.format) !== isEsModule(format)) this.#doubled.add(name);
+    this.#texts.set(name, { format: format ?? (isSame ? before.format : undefined), source });
+  }
+
   /** The result is sorted, so that equal code gives equal text in whichever order its modules were loaded. */
-  #reachedFrom(entry: string): KeptModules {
+  #reachedFrom(entry: string): KeptModules | string {
     // `createRequire` takes any path as the parent.
     const orphans = [...this.#parents].filter((name) => !this.#resolved.has(name) && !this.#isOfPackage(name));
     const folders = new Set([entry, ...orphans].map((name) => dirname(name)));
@@ -107,6 +119,8 @@ export class ModuleRecorder {
         folders.add(dirname(name));
       }
     }
+    const [doubled] = names.intersection(this.#doubled);
+    if (doubled !== undefined) return `it has loaded ${doubled} as two modules, and only one can be kept`;
     const moduleOf = (name: string) => this.#texts.get(name) ?? { digest: digestOfFile(resolve(this.#root, name)) };
     return {
       entry,
@@ -118,6 +132,10 @@ export class ModuleRecorder {
   #isOfPackage(name: string): boolean {
     return resolve(this.#root, name).split(sep).includes("node_modules");
   }
+}
+
+function isEsModule(format: string | undefined): boolean {
+  return format?.startsWith("module") === true;
 }
 
 function sorted<Value>(entries: (readonly [string, Value])[]): Record<string, Value> {

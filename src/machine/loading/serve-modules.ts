@@ -35,7 +35,7 @@ export function serveModules({ modules, root }: KeptCode, onMissing: (error: Raf
       const today = unlessThrown(() => next(specifier, context));
       const name = nameOf(today?.url, root);
       if (today !== undefined && (name === undefined || files.has(name) || today.url.startsWith(home))) return today;
-      const problem = `${parent} loads ${JSON.stringify(specifier)}, which it had not loaded when its constructor returned`;
+      const problem = `${parent} loads ${JSON.stringify(specifier)}, but only what it had loaded when its constructor returned is kept`;
       // Packages look for optional modules, and expect this code.
       throw Object.assign(missing(problem), { code: isRequire(context) ? "MODULE_NOT_FOUND" : "ERR_MODULE_NOT_FOUND" });
     },

@@ -6,6 +6,11 @@ export interface MachineNames {
   readonly class: string;
   /** The name of its file, as in a URL, without the folder and the extension. Empty if it has no file. */
   readonly file: string;
+  /**
+   * Set in a store whose last start has looked after the code in its folder. A build that keeps no code drops this, so the
+   * files that it has left behind are not taken for the code of its commands.
+   */
+  readonly keepsCode?: true;
 }
 
 const EXTENSION = /\.[cm]?[jt]sx?$/;

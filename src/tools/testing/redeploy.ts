@@ -1,10 +1,10 @@
-import { startRelease } from "../../actors/supervision/start/deploy-sequence.ts";
 import type { DeployTerms, Replayed, Started } from "../../actors/supervision/start/test-deploys.ts";
 import { type Outcome, RaftError } from "../../base/errors/errors.ts";
 import { strictOptions } from "../../base/options/option-names.ts";
 import { BOOLEAN } from "../../base/options/option-types.ts";
 import type { Client } from "../../cluster/client/client.ts";
 import { NO_COPY, type Obstacle } from "../../cluster/deploy/obstacle.ts";
+import { startRelease } from "../../cluster/deploy/start-release.ts";
 import type { ClusterWatch } from "./watch.ts";
 
 /** The options of a test cluster's `redeploy`. */

@@ -1,13 +1,12 @@
 import { RaftError, type Warn } from "../../../base/errors/errors.ts";
-import { describeObstacle, type Obstacle } from "../../../cluster/deploy/obstacle.ts";
 import { stopWarning } from "../../../cluster/deploy/stop-warning.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import { MAY_BE_REPEATED, type Operation } from "../operation.ts";
 import { SNAPSHOTTING } from "./cluster-snapshot.ts";
 import { type LinkedCluster, StopSnapshot } from "./stop-snapshot.ts";
 
-// The sequences of a stop, of a release's start, and of a start under the faults of a test. Threads, the simulated cluster
-// and the simulator all run them. The decisions are those of cluster/deploy.
+// The sequences of a stop, and of a start under the faults of a test. Threads, the simulated cluster and the
+// simulator all run them. The decisions are those of cluster/deploy.
 
 /** Runs a procedure as an operation with this name. */
 type Operate = (name: string, procedure: (operation: Operation) => Promise<void>) => Promise<void>;
@@ -50,36 +49,6 @@ export async function snapshotForStop(
   cluster.prepare(snapshot);
   const index = await snapshot.run(operation);
   await cluster.archive?.(operation, index);
-}
-
-/** What {@link startRelease} needs of a cluster. Its directory stays locked throughout. */
-export interface DeployingCluster<Code> {
-  /**
-   * Starts the release, unless other code must apply its last commands first; see `previousCodeOf`.
-   * @returns that code. The peers have then stopped, and have changed nothing.
-   */
-  readonly startUnlessDeferred: () => Promise<Code | undefined>;
-  /** Runs that code; see `PreviousRun`. @returns why it has failed, if it has. */
-  readonly runPrevious: (code: Code) => Promise<Obstacle | undefined>;
-  /** Starts the release, whatever is left to replay. */
-  readonly start: (obstacle: Obstacle | undefined) => Promise<void>;
-  readonly warn: Warn;
-}
-
-/**
- * Starts a release, so that it applies no command of other code if that code can. A kill at any step loses nothing, since
- * each is an ordinary start or stop.
- * @throws RaftError that of the release's start.
- */
-export async function startRelease<Code>(cluster: DeployingCluster<Code>): Promise<void> {
-  const previous = await cluster.startUnlessDeferred();
-  if (previous === undefined) return;
-  const obstacle = await cluster.runPrevious(previous);
-  await cluster.start(obstacle);
-  if (obstacle === undefined) return;
-  cluster.warn(
-    new RaftError("ERR_MACHINE_MODULE", `${describeObstacle(obstacle)}. The new code has started without that`),
-  );
 }
 
 /** What {@link startCluster} needs of a cluster. */

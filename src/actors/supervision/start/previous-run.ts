@@ -57,8 +57,8 @@ export class PreviousRun {
   }
 }
 
-/** A module that cannot be loaded, or a result that differs, may be right again among the previous release's files. */
+/** A call that throws or hangs would do so again. Any other failure may be absent among the previous release's files. */
 function obstacleOf({ code, message }: RaftError): Omit<Obstacle, "changed"> {
   const why = message.replace(`. ${OTHER_CODE_ADVICE}`, "").replace(MAY_BE_REPEATED, "").replace(/\.$/, "");
-  return { kind: code === "ERR_MACHINE_MODULE" ? "unusable" : "failed", why };
+  return { kind: code === "ERR_MACHINE_THREW" || code === "ERR_MACHINE_STUCK" ? "failed" : "unusable", why };
 }

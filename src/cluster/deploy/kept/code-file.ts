@@ -99,7 +99,9 @@ function distrustOfBirth(path: string, stats: BigIntStats, recorded: string | un
 }
 
 function distrustOfAccess(path: string, { uid, mode }: BigIntStats, directory: string): string | undefined {
-  if (Number(uid) !== process.geteuid?.()) return `${path} belongs to the user ${uid}, and only that user may run it`;
+  if (Number(uid) !== process.geteuid?.()) {
+    return `${path} belongs to the user ${uid}, and not to the app's (give the app a directory that its own user owns)`;
+  }
   if ((mode & SHARED) === 0n) return undefined;
   return `other users may write ${path} (if none has, run chmod -R go-w on ${directory}, and start again)`;
 }

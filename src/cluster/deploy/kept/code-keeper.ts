@@ -21,15 +21,26 @@ import { type FoundCode, fileOfCode, type KeptRelease, PREFIX } from "./kept-rel
 /** Keeps the code of one peer. No method throws, since a start never fails because its code cannot be kept. */
 export class CodeKeeper {
   readonly #folder: string;
+  readonly #isCurrent: boolean;
   readonly #name: string;
   readonly #running: KeptRelease;
   /** The last command of each other code that is still needed, by the name of its file. */
   readonly #needed = new Map<string, number>();
   #isWritten = false;
 
-  /** @param modules those of the running machine, or why they cannot be kept. */
-  constructor(folder: string, machine: Declaration, modules: KeptModules | string, options: unknown) {
+  /**
+   * @param isCurrent see `MachineNames.keepsCode`. If false, the files in the folder count for nothing.
+   * @param modules those of the running machine, or why they cannot be kept.
+   */
+  constructor(
+    folder: string,
+    isCurrent: boolean,
+    machine: Declaration,
+    modules: KeptModules | string,
+    options: unknown,
+  ) {
     this.#folder = folder;
+    this.#isCurrent = isCurrent;
     this.#name = fileOfCode(machine);
     this.#running = typeof modules === "string" ? { why: modules } : { modules, options: withoutTexts(options) };
   }
@@ -40,6 +51,7 @@ export class CodeKeeper {
    */
   findOthers(): ReadonlyMap<string, FoundCode> {
     const found = new Map<string, FoundCode>();
+    if (!this.#isCurrent) return found;
     unlessThrown(() => {
       for (const name of this.#names()) {
         const { text, distrust } = readCodeFile(join(this.#folder, name));
@@ -58,8 +70,8 @@ export class CodeKeeper {
 
   /** Makes the running code durable, and deletes the code of which the store has no commands to apply. */
   keep({ state, runs }: Pick<StoredVersions, "state" | "runs">): void {
-    for (const commands of replayedFrom({ name: "", state, runs }, [], 0))
-      this.#needed.set(fileOfCode(commands), commands.lastCommand);
+    const replayed = this.#isCurrent ? replayedFrom({ name: "", state, runs }, [], 0) : [];
+    for (const commands of replayed) this.#needed.set(fileOfCode(commands), commands.lastCommand);
     this.#needed.delete(this.#name);
     this.#deleteUnneeded();
     unlessThrown(() => {

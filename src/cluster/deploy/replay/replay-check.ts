@@ -55,7 +55,7 @@ export interface ReplayCheckOptions extends EvidenceOptions {
   readonly raft: { readonly currentTerm: number; readonly log: Pick<Log, "lastIndex" | "termAt" | "batchesFrom"> };
 }
 
-/** Records evidence of what a state machine in memory has computed, and compares the next replay with that evidence. */
+/** Records evidence of what a state machine has computed, and compares the next replay with that evidence. */
 export class ReplayCheck {
   readonly #options: ReplayCheckOptions;
   #summed: SummedCheck | undefined;

@@ -2,7 +2,10 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { readCodeFile, writeCodeFile } from "../../../../src/cluster/deploy/kept/code-file.ts";
 import { restore } from "../../../../src/index.ts";
+import { noGate } from "../../../../src/storage/gate.ts";
+import { LmdbStore } from "../../../../src/storage/lmdb.ts";
 import { allUp, PATIENT, raftError } from "../../../actors/fixtures/cluster.ts";
 import { kill } from "../../../machine/fixtures/releases.ts";
 import { durableShop, type Files, projectOf, shop, shopBody } from "./project.ts";
@@ -193,6 +196,41 @@ describe("the previous code does not run", () => {
     expect((await raftError(app.start(withMode("lax")))).message).toMatch(/only their numbers and booleans are kept/);
   });
 
+  test("if it had two instances of one file", async () => {
+    const head = 'import eu from "./box.mjs?eu"; import us from "./box.mjs?us"; eu.fee = 1; us.fee = 5;';
+    const app = projectOf({ "shop.mjs": shop("eu.fee", head), "box.mjs": "export default {};" });
+    await app.crash();
+    app.write({ "shop.mjs": shop(10) });
+    expect((await raftError(app.start())).message).toMatch(/loaded box\.mjs as two modules/);
+  });
+
+  test("if a build that keeps no code has started since", async () => {
+    const app = projectOf({ "shop.mjs": durableShop("FEE", FROM_PACKAGE), ...feePackage(50) });
+    await (await app.start()).stop();
+    app.write(feePackage(1));
+    // Such a build leaves the file as it is, and records only the two names.
+    const [file = ""] = app.codeFiles();
+    const { text = "" } = readCodeFile(file);
+    await app.crash();
+    writeCodeFile(file, text);
+    const { cluster, peers } = JSON.parse(readFileSync(join(app.directory, "cluster.json"), "utf8"));
+    const identity = { cluster, peer: "p1", store: peers.p1.store };
+    const options = { path: join(app.directory, "p1"), identity, configuration: { voters: ["p1"] }, born: true };
+    const store = await LmdbStore.open({ ...options, durability: "process", gate: noGate });
+    store.saveMachineNames({ class: "Shop", file: "shop" });
+    await store.close();
+    expect(await app.deposit()).toBe(297);
+  });
+
+  test("and a start that goes on with a changed package warns", async () => {
+    const app = projectOf({ "shop.mjs": durableShop("FEE", FROM_PACKAGE), ...feePackage(1) });
+    await app.crash();
+    app.write(feePackage(10));
+    chmodSync(app.directory, 0o770);
+    await app.deposit();
+    expect(app.lines).toContainEqual(expect.stringMatching(/^warn: .*other users may write.*fees.index\.js/));
+  });
+
   test("if it could not be kept, which fails no start", async () => {
     const app = projectOf({ "shop.mjs": shop(1) });
     await (await app.start()).stop();
@@ -231,6 +269,15 @@ describe("if the previous code fails, nothing is lost", () => {
     expect((await raftError(app.start())).message).toMatch(/gives other results than the earlier run/);
     app.write({ fee: "1" });
     expect(await app.deposit()).toBe(189);
+  });
+
+  test("when a durable machine's command reads a file that is gone", async () => {
+    const app = projectOf({ "shop.mjs": durableShop("read()", fromFile("fee")), fee: "1" });
+    await app.crash();
+    app.write({ "shop.mjs": durableShop(10), fee: null });
+    expect((await raftError(app.start())).message).toMatch(/gives other results/);
+    app.write({ fee: "1" });
+    expect(await app.deposit()).toBe(RIGHT);
   });
 
   test("when its state has a class that it does not list, and the advice works", async () => {

@@ -1,6 +1,6 @@
-import { startRelease } from "../../../../actors/supervision/start/deploy-sequence.ts";
 import type { RaftError } from "../../../../base/errors/errors.ts";
 import type { Obstacle } from "../../../../cluster/deploy/obstacle.ts";
+import { startRelease } from "../../../../cluster/deploy/start-release.ts";
 import type { Entry } from "../../../../machine/clock/command-clock.ts";
 import type { CallCounts } from "../call-counts.ts";
 import type { LoggedCommand } from "../checks/replay.ts";
