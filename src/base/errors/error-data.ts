@@ -38,6 +38,8 @@ export type ErrorTag =
   | "peer-behind"
   /** LMDB's locks have failed to protect an operation. The store is intact. */
   | "locks-lost"
+  /** A query has changed the field `state`. */
+  | "query-wrote"
   /** `faults.disk` has made a write fail. */
   | "injected";
 
