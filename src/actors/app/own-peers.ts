@@ -1,6 +1,6 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { fromErrorData } from "../../base/errors/error-data.ts";
-import { RaftError } from "../../base/errors/errors.ts";
+import { RaftError, type Warn } from "../../base/errors/errors.ts";
 import { unlessThrown } from "../../base/errors/thrown.ts";
 import { hashSeed, seededRandom } from "../../base/random.ts";
 import { appFlags } from "../../base/system/app-flags.ts";
@@ -62,6 +62,8 @@ const EXIT_MS = 3_000;
  */
 export class OwnPeers implements Backend, PeerBackend {
   readonly client: Client;
+  /** Gets each error that the supervisor's thread logs. */
+  onLogged: Warn | undefined;
   /** Calls the procedures of the supervisor's thread. */
   readonly thread: Control<SupervisorApi>;
   readonly directory: OpenedCluster;
@@ -477,9 +479,12 @@ export class OwnPeers implements Backend, PeerBackend {
       case "replays":
         this.replays = notification.replays;
         break;
-      case "log":
-        logReport(this.#options.logger, notification.level, fromErrorData(notification.error));
+      case "log": {
+        const error = fromErrorData(notification.error);
+        logReport(this.#options.logger, notification.level, error);
+        this.onLogged?.(error);
         break;
+      }
       case "lost": {
         const cause = fromErrorData(notification.error);
         this.client.fail(new RaftError("ERR_STOPPED", `the cluster has ended: ${cause.message}`, { cause }));

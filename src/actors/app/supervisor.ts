@@ -558,6 +558,11 @@ export class Supervisor extends BaseEngine implements Engine {
     return this.#backend.client.stop(new RaftError("ERR_STOPPED", "the supervisor was stopped"));
   }
 
+  /** @internal See `OwnPeers.onLogged`. */
+  static onLogged(supervisor: Supervisor, listener: Warn): void {
+    supervisor.#backend.onLogged = listener;
+  }
+
   /** @internal See `Proposer.explainTimeout`. */
   explainTimeouts(explain: () => string): void {
     this.#backend.client.proposer.explainTimeout = explain;

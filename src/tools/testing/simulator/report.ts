@@ -23,8 +23,8 @@ export interface SimulationReport {
   /** The seeds that failed, in ascending order. Empty unless the report is that of a {@link SimulationError}. */
   readonly failures: readonly SimulationFailure[];
   /**
-   * What the simulation has left untested, and each `TypeError` or `ReferenceError` of the machine. These are not
-   * failures.
+   * What the simulation has left untested, each `TypeError` or `ReferenceError` of the machine, and commands that threw
+   * after they had changed the field `state`. These are not failures.
    */
   readonly warnings: readonly string[];
 }

@@ -34,6 +34,7 @@ export type CheckName =
   | "the deploy starts"
   | "equal results"
   | "equal answers"
+  | "queries only read"
   | "bounded memory"
   | "lease"
   | "stands by its leader"
