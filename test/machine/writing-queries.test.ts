@@ -198,6 +198,24 @@ describe("the test tools", () => {
     await expect(cluster.stop()).rejects.toThrow(FAILURE);
   });
 
+  it("simulateCluster finds the order that an unchecked query has left", async () => {
+    class Large {
+      state = { bids: [] as number[], padding: "x".repeat(300_000) };
+      apply(bid: number) {
+        return this.state.bids.push(bid);
+      }
+      query() {
+        return this.state.bids.sort()[0];
+      }
+    }
+    const cluster = await simulateCluster({ machine: Large, seed: 1 });
+    // This check uses up the allowance.
+    await cluster.query(undefined as never);
+    for (const bid of [2, 1]) await cluster.propose(bid);
+    await cluster.query(undefined as never);
+    await expect(cluster.stop()).rejects.toThrow(/states differ.*state\.bids\[0\].*an earlier query/s);
+  });
+
   it("simulate warns of a command that throws after a change, and of no other", async () => {
     const refuse = "if (bid === 0) throw new Error('too low');";
     const run = async (body: string) => {

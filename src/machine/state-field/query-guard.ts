@@ -11,11 +11,11 @@ import { Checkpoint, ONLY_READ, type StoringMachine } from "./checkpoint.ts";
 const MAX_VALUES = 1_000;
 const MAX_BYTES = 64 << 10;
 /** The share of the time that checks may take. It leaves room below 2 % for the collection of their garbage. */
-const SHARE = 0.015;
+const SHARE = 0.0125;
 /** An idle peer saves up its share of this many milliseconds. */
 const SAVED_MS = 2_000;
 /** This many checks after a start are not rationed, so that timing does not decide a test. */
-const FIRST_CHECKS = 256;
+const FIRST_CHECKS = 100;
 
 /**
  * Undoes what a query changes in a small field `state`, and warns once. Under load it checks only some queries, which
