@@ -126,11 +126,8 @@ describe("repeating timers under one default key", () => {
   const REFUSED = { name: "TypeError", message: expect.stringMatching(/Order\.expire\(\).*key: 'expire'/) };
 
   test.each<Step[]>([
-    [[{ cron: "0 8 * * *" }], [{ cron: "0 20 * * *" }]],
-    [[{ cron: "0 8 * * *" }], [{ cron: "0 8 * * *", timeZone: "Asia/Tokyo" }]],
-    [[DAILY], [{ every: HOUR, keepNext: false }]],
-    [[{ ...DAILY, at: 8 * HOUR }], [{ ...DAILY, at: new Date(20 * HOUR) }]],
-    [[{ ...DAILY, in: HOUR }], [DAILY]],
+    [[{ cron: "0 8 * * *" }], [{ cron: "0 20 * * *" }, "other"]],
+    [[DAILY], [{ every: HOUR }], [{ every: HOUR, keepNext: false }, "other"]],
     [[DAILY, "one"], "remind", [DAILY, "", "remind"], [DAILY, "other"]],
   ])("one call may not set %j and %j", async (...steps) => {
     await using app = await openInMemory({ Order });
@@ -153,11 +150,60 @@ describe("repeating timers under one default key", () => {
     expect(await all(app.listTimers())).toMatchObject([{ key: "expire", args: ["last"] }]);
   });
 
+  test.each<[ScheduleOptions, ScheduleOptions]>([
+    [{ cron: "0 8 * * *" }, { cron: "0 20 * * *" }],
+    [{ cron: "0 8 * * *" }, { cron: "0 8 * * *", timeZone: "Asia/Tokyo" }],
+    [{ cron: "0 8 * * *" }, DAILY],
+    [DAILY, { every: HOUR }],
+    [DAILY, { ...DAILY, in: HOUR }],
+  ])("with equal arguments, %j is replaced by %j", async (first, second) => {
+    await using app = await openInMemory({ Order });
+    await app.Order.get("twice").run([first, "note"], [second, "note"]);
+    await app.Order.get("once").run([second, "note"]);
+    const timersOf = async (id: string) => (await all(app.Order.timers(id))).map((timer) => ({ ...timer, id: "" }));
+    expect(await timersOf("twice")).toHaveLength(1);
+    expect(await timersOf("twice")).toEqual(await timersOf("once"));
+  });
+
+  test("a subclass's constructor and a later step of a migration change the interval", async () => {
+    class Feed {
+      polls = 0;
+      constructor() {
+        schedule(this as Feed, "poll", { every: DAY }, { url: "a", depth: 1 });
+      }
+      poll(_: object): void {
+        this.polls++;
+      }
+    }
+    class Hourly extends Feed {
+      static version = 2;
+      constructor() {
+        super();
+        schedule(this as Feed, "poll", { every: HOUR }, { depth: 1, url: "a" });
+      }
+      migrate(from: number): void {
+        if (from < 1) schedule(this as Feed, "poll", { every: 2 * DAY }, {});
+        if (from < 2) schedule(this as Feed, "poll", { every: 2 * HOUR }, {});
+      }
+    }
+    const before = await openInMemory({ Feed });
+    await before.Feed.get("old").poll({});
+    await before.stop();
+    await using app = await openInMemory({ Feed: Hourly }, { ...QUIET, from: before });
+    for (const id of ["old", "new"]) await app.Feed.get(id).poll({});
+    const timers = await all(app.listTimers());
+    expect(timers.map(({ id, every }) => [id, every]).sort()).toEqual([
+      ["new", HOUR],
+      ["old", 2 * HOUR],
+    ]);
+  });
+
   test("the timers of many objects are checked without a search of the call's effects", () => {
     const timer = { method: "expire", given: "[[]]", everyMs: DAY, at: DAY, due: DAY };
     const effects = new Proxy<Effect[]>([], { get: () => expect.unreachable("the effects were read") });
-    for (const id of "abab") checkDefaultKey(effects, [TIMER, `Order/${id}`, "expire", timer], timer, DAILY);
-    expect(() => checkDefaultKey(effects, [TIMER, "Order/a", "expire", timer], timer, { in: 1 })).toThrow("were read");
+    for (const id of "abab") checkDefaultKey(effects, [TIMER, `Order/${id}`, "expire", timer], timer);
+    const other = { ...timer, given: "[[1]]" };
+    expect(() => checkDefaultKey(effects, [TIMER, "Order/a", "expire", other], other)).toThrow("were read");
   });
 
   test("a timer of the constructor, an undone method, a deleted object or another object does not count", async () => {
