@@ -1,30 +1,69 @@
+import type { AnyNode } from "acorn";
 import { isObject } from "../../../base/is-object.ts";
-import { quote } from "../common/limits.ts";
+import { keyOf } from "../../../encoding/classes/declared-fields.ts";
+import type { Constructor } from "../../../encoding/classes/hidden-state.ts";
+import { childrenOf, functionName, nameOf } from "../../../encoding/classes/syntax.ts";
+import { type Initializer, readInitializers } from "./constructed-fields.ts";
 
-/** By the path of each plain object in the initial values, such as `stats.day`: its keys, each with the statement that adds it. */
-export type InitialRecords = ReadonlyMap<string, ReadonlyMap<string, string>>;
+/** The plain objects in the initial values, by a path such as `stats.day`. */
+export type InitialRecords = ReadonlyMap<string, InitialRecord>;
+
+export interface InitialRecord {
+  readonly keys: ReadonlyMap<string, InitialKey>;
+  readonly isExtensible: boolean;
+}
+
+/** What the source says about a key. A sample's value is not kept: it may be random, or depend on the id. */
+interface InitialKey {
+  /** Whether an object literal names it. Any other key may be computed, and so change while the code does not. */
+  readonly isLiteral: boolean;
+  /** The expression of its initial value; undefined unless that means the same in `migrate`. */
+  readonly code: string | undefined;
+}
 
 /** Other keys, such as dates and numbers, are data. */
 const NAME = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
 /** The most keys in a record, and the most records. A larger value is data too, or has a cycle. */
 const LIMIT = 64;
+const LOCKS = /^Object\.(freeze|seal|preventExtensions)$/;
 
 /** The records that a sample has in its fields, or in other records. Keys without a value do not count. */
-export function initialRecordsOf(sample: object = {}): InitialRecords {
-  const records = new Map<string, Map<string, string>>();
-  const places = entriesOf(sample);
+export function initialRecordsOf(Class: Constructor, sample: object = {}): InitialRecords {
+  const records = new Map<string, InitialRecord>();
+  const fields = entriesOf(sample).filter(([, value]) => isRecord(value));
+  if (fields.length === 0) return records;
+  const initializers = readInitializers(Class);
+  const places = fields.map(([path, record]) => ({ path, record, initializer: initializers.get(path) }));
   // The loop also visits the places that it adds.
-  for (const [path, record] of places) {
+  for (const { path, record, initializer } of places) {
     if (!isRecord(record) || records.size === LIMIT || Object.keys(record).length > LIMIT) continue;
-    const entries = entriesOf(record);
-    const adding = (key: string, value: string) =>
-      Object.isExtensible(record)
-        ? `this.${path}.${key} ??= ${value};`
-        : `this.${path} = { ${key}: ${value}, ...this.${path} };`;
-    records.set(path, new Map(entries.map(([key, value]) => [key, adding(key, quote(value))])));
-    for (const [key, value] of entries) places.push([`${path}.${key}`, value]);
+    const keys = new Map<string, InitialKey>();
+    for (const [key, value] of entriesOf(record)) {
+      const ofKey = initializer && initializerOfKey(initializer, key);
+      keys.set(key, { isLiteral: ofKey !== undefined, code: ofKey && codeOf(ofKey) });
+      places.push({ path: `${path}.${key}`, record: value, initializer: ofKey });
+    }
+    records.set(path, { keys, isExtensible: Object.isExtensible(record) });
   }
   return records;
+}
+
+/** Undefined unless the initializer is an object literal that names the key. */
+function initializerOfKey(initializer: Initializer, key: string): Initializer | undefined {
+  const { node } = initializer;
+  const literal = node.type === "CallExpression" && LOCKS.test(functionName(node.callee)) ? node.arguments[0] : node;
+  if (literal?.type !== "ObjectExpression") return undefined;
+  const property = literal.properties
+    .filter((one) => one.type === "Property")
+    .findLast((one) => keyOf(one.key, one.computed) === key);
+  return property && { ...initializer, node: property.value };
+}
+
+function codeOf({ node, source, locals, isFinal }: Initializer): string | undefined {
+  const usesLocal = (part: AnyNode): boolean => locals.has(nameOf(part) ?? "") || childrenOf(part).some(usesLocal);
+  if (!isFinal || usesLocal(node)) return undefined;
+  const code = source.slice(node.start, node.end);
+  return node.type === "SequenceExpression" ? `(${code})` : code;
 }
 
 /** A plain object of any realm, or one without a prototype. */

@@ -11,7 +11,10 @@ import { ask, type Reader } from "./store-reads.ts";
 
 /** An object as it is stored. */
 export interface StoredFields {
+  /** Its name in the store. */
+  readonly object: string;
   readonly id: string;
+  readonly rows: readonly (readonly [key: string, text: string])[];
   readonly version: number;
   readonly fields: object;
   /** Why one of its instances of a listed class does not fit that class. */
@@ -37,7 +40,7 @@ export async function* storedFieldsOf(
       const mismatch = mismatchWhileDecoding(description, () => {
         fields = decodeFields(whole, {}, description.classes);
       });
-      return { id: idIn(object), version: whole.version, fields, mismatch };
+      return { object, id: idIn(object), rows, version: whole.version, fields, mismatch };
     });
     if (stored !== undefined) yield stored;
   }

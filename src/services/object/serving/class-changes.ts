@@ -5,6 +5,7 @@ import { OPEN_MS } from "../executor/executor.ts";
 import type { FeatureHost } from "../executor/feature-host.ts";
 import { ask } from "../executor/store-reads.ts";
 import { storedFieldsOf } from "../executor/stored-fields.ts";
+import type { Runner } from "../runner/runner.ts";
 import { type OpenedClass, type OpenedClasses, positionOf, type Traits } from "../store/opened-classes.ts";
 import { type Layouts, type LayoutsText, RECORD_OPENED, type RecordOpened } from "../store/protocol.ts";
 import { checkAddedKeys, knownRecords } from "./added-keys.ts";
@@ -17,10 +18,11 @@ import { checkLoadable, demandsOf } from "./unloadable.ts";
 const OPTIONS = { timeoutMs: OPEN_MS };
 
 /**
+ * @param runner tries migrations.
  * @returns the classes that are not recorded as the last ones, for {@link recordClasses}.
  * @throws RaftError `ERR_MACHINE_MODULE` for such a change; the errors of `Session`.
  */
-export async function checkClasses(host: FeatureHost): Promise<OpenedClass[]> {
+export async function checkClasses(host: FeatureHost, runner: Runner): Promise<OpenedClass[]> {
   const classes = Array.from(host.descriptions, ([name, { version }]) => [name, version] as const);
   const records = await ask<OpenedClasses[]>(host.session, { ask: "opened", classes }, OPTIONS);
   const changed: OpenedClass[] = [];
@@ -28,13 +30,13 @@ export async function checkClasses(host: FeatureHost): Promise<OpenedClass[]> {
     const { version, constructed, methods } = description;
     const opened = records[at] as OpenedClasses;
     const traits: Traits = {
-      records: knownRecords(description, opened.traits),
+      ...knownRecords(description, opened.traits),
       demands: demandsOf(description, opened),
       methods: methods.toSorted(),
     };
     if (positionOf(constructed.names, opened.known) === opened.last && isDeepStrictEqual(traits, opened.traits))
       continue;
-    await checkClass(host, name, description, opened);
+    await checkClass(host, runner, name, description, opened);
     changed.push([name, version, constructed.names, traits]);
   }
   return changed;
@@ -48,6 +50,7 @@ export async function recordClasses({ session, isReadOnly }: FeatureHost, classe
 
 async function checkClass(
   host: FeatureHost,
+  runner: Runner,
   name: string,
   description: Description,
   opened: OpenedClasses,
@@ -61,7 +64,15 @@ async function checkClass(
     layouts = JSON.parse(text);
   }
   checkRenamedFields(name, description, opened, layouts);
-  await checkAddedKeys(name, description, opened.traits, stored());
+  const traitsOf = async (version: number) => {
+    const [{ traits }] = await ask<[OpenedClasses]>(
+      host.session,
+      { ask: "opened", classes: [[name, version]] },
+      OPTIONS,
+    );
+    return traits;
+  };
+  await checkAddedKeys(name, description, { opened, layouts, objects: stored(), traitsOf }, runner);
   // The start of `replicate` loads its object anyway. A read-only process may be there to look at the objects that do load.
   if (layouts !== undefined && !host.isReadOnly) await checkLoadable(name, description, opened, layouts, stored());
 }

@@ -11,6 +11,8 @@ export type OpenedClass = readonly [className: string, version: number, fields: 
 export interface Traits {
   /** The keys of the records in the initial values, by path. */
   readonly records: readonly (readonly [path: string, keys: readonly string[]])[];
+  /** The paths of the keys that a later class of this version has replaced by others. Absent if there are none. */
+  readonly replacedKeys?: readonly string[];
   /** What the stored objects were found to satisfy; see serving/unloadable.ts. */
   readonly demands: readonly string[];
   readonly methods: readonly string[];

@@ -46,6 +46,8 @@ function start() {
 
 const refusal = (message: RegExp) => ({ code: "ERR_MACHINE_MODULE", message: expect.stringMatching(message) });
 const PADDING = "this.padding = 'x'.repeat(5000);";
+/** The members that an error shows. */
+const adviceOf = ({ message }: Error) => Array.from(message.matchAll(/`(.*?)`/gs), ([, code]) => `${code};`).join("");
 
 describe("a key that is added to a record", () => {
   test.each([
@@ -53,6 +55,7 @@ describe("a key that is added to a record", () => {
     ["{}", "{ tags: [] }"],
     ["{ day: { views: 0 } }", "{ day: { views: 0, note: null } }"],
     ["Object.freeze({ views: 0 })", "Object.freeze({ views: 0, likes: 0 })"],
+    ["{}", "{ seen: new Map([[1, 2]]), since: new Date(5), deep: { a: { b: { c: [1] } } } }"],
   ])("is refused with a migration that works: %s to %s", async (before, after) => {
     const { cluster, deploy } = start();
     await (await deploy(`stats = ${before};`)).run(PADDING);
@@ -60,8 +63,7 @@ describe("a key that is added to a record", () => {
     const error = await deploy(`stats = ${after};`).catch((thrown) => thrown);
     expect(error).toMatchObject(refusal(/Thing has gained stats\./));
     expect(cluster.logBytes).toBe(logBytes);
-    const advised = Array.from(error.message.matchAll(/`(.*?)`/g), ([, code]: Any) => `${code};`).join("");
-    const { stats } = await (await deploy(`stats = ${after}; ${advised}`)).view();
+    const { stats } = await (await deploy(`stats = ${after}; ${adviceOf(error)}`)).view();
     expect(stats).toMatchObject(new Function(`return ${after}`)());
   });
 
@@ -69,6 +71,95 @@ describe("a key that is added to a record", () => {
     const { cluster } = start();
     await cluster.open(classOf("stats = { views: 0 };"));
     await expect(cluster.open(classOf("stats = { views: 0, likes: 0 };"))).rejects.toThrow("stats.likes");
+    const raised = (step: string) =>
+      classOf(`static version = 1; stats = { views: 0, likes: 0 }; migrate() { ${step} }`);
+    await expect(cluster.open(raised(""))).rejects.toThrow("stats.likes");
+    const { object }: Any = await cluster.open(raised("this.stats.likes = 3;"));
+    expect(await object.view()).toMatchObject({ stats: { likes: 3 } });
+  });
+
+  test("gets a value of its own in each object from the advice, which skips an object without the record", async () => {
+    const { open } = start();
+    const before = await open("stats = { day: {} };");
+    for (const id of "12") await before.get(id).edit();
+    await before.get("3").run("this.stats = null");
+    const members = "stats = { day: { token: crypto.randomUUID() } };";
+    const after = await open(members + adviceOf(await open(members).catch((error) => error)));
+    const [one, two, three] = await Promise.all(Array.from("123", (id) => after.get(id).view()));
+    expect([one.stats.day.token.length, three.stats]).toEqual([36, null]);
+    expect(one.stats.day.token).not.toBe(two.stats.day.token);
+  });
+
+  test.each([
+    "constructor(id) { this.stats = { owner: id }; }",
+    "constructor(id) { const [name] = [id]; this.stats = { owner: name }; }",
+    "stats = { owner: null }; constructor(id) { this.stats.owner = id; }",
+    "stats = Object.fromEntries([['owner', 'sample']]);",
+  ])("stays refused until the user has written a value that the advice cannot know: %s", async (members) => {
+    const { deploy } = start();
+    await (await deploy("stats = {};")).edit();
+    const error = await deploy(members).catch((thrown) => thrown);
+    expect(error).toMatchObject(refusal(/\{ \/\* set this\.stats\.owner as the constructor does \*\/ \}/));
+    await expect(deploy(members + adviceOf(error))).rejects.toThrow("migrate() leaves one without");
+  });
+
+  test.each([
+    ["", "stats = { hits: 0 };"],
+    ["", "constructor() { this.stats = Object.seal({ hits: 0 }); }"],
+    ["static version = 1;", "stats = { hits: 0 };"],
+  ])("is refused in place of another, and the advice keeps the value: %s %s", async (version, members) => {
+    const { deploy } = start();
+    await (await deploy("stats = { views: 0 };")).run("this.stats.views = 7");
+    const error = await deploy(version + members).catch((thrown) => thrown);
+    expect(error).toMatchObject(refusal(/gained stats\.hits and lost stats\.views/));
+    expect(await (await deploy(version + members + adviceOf(error))).view()).toMatchObject({ stats: { hits: 7 } });
+  });
+
+  test("accepts the rollback of a rename that no object has opposed", async () => {
+    const { deploy } = start();
+    await deploy("stats = { views: 0 };");
+    await (await deploy("stats = { hits: 0 };")).edit();
+    await (await deploy("stats = { views: 0 };")).run("this.stats = { views: 1 }");
+    expect(await (await deploy("stats = { hits: 0 };")).edit()).toBe(3);
+  });
+
+  test.each(["", PADDING])("is judged after the migration of a release that raises its version %#", async (padding) => {
+    const { cluster, deploy, scansOf } = start();
+    await (await deploy("stats = { views: 0 };")).run(padding);
+    const raised = (step: string) => `static version = 1; stats = { hits: 0, likes: 0 }; migrate() { ${step} }`;
+    const rename = "this.stats = { hits: this.stats.views };";
+    const { logBytes } = cluster;
+    await expect(deploy(raised(""))).rejects.toMatchObject(refusal(/gained stats\.hits, stats\.likes and.*from < 1/));
+    await expect(deploy(raised(rename))).rejects.toMatchObject(refusal(/gained stats\.likes and.*likes \?\?= 0;/));
+    expect(cluster.logBytes).toBe(logBytes);
+    expect(await (await deploy("stats = { views: 0 };")).edit()).toBe(2);
+    const right = raised(`${rename} this.stats.likes = 3;`);
+    expect(await (await deploy(right)).view()).toMatchObject({ edits: 2, stats: { hits: 0, likes: 3 } });
+    expect(await scansOf(`${right} more() {}`)).toBe(0);
+  });
+
+  test("is judged in the objects of every older version, however many", async () => {
+    const { open } = start();
+    const release = (version: number, keys: string, steps: string) =>
+      open(`static version = ${version}; stats = { ${keys} }; migrate(from) { ${steps} }`);
+    await (await open("stats = { views: 0 };")).get("oldest").edit();
+    const first = "if (from < 1) this.stats.likes = 0;";
+    const things = await release(1, "views: 0, likes: 0", first);
+    await Promise.all(Array.from({ length: 300 }, (_, id) => things.get(String(id)).edit()));
+    const [keys, second] = ["views: 0, likes: 0, shares: 0", "this.stats.shares = 0;"];
+    await expect(release(2, keys, `${first} if (from === 1) ${second}`)).rejects.toThrow("gained stats.shares under");
+    await expect(release(2, keys, `${first} if (from === 0) ${second}`)).rejects.toThrow("gained stats.shares under");
+    await expect(release(2, keys, second)).rejects.toThrow("gained stats.likes under");
+    const { stats } = await (await release(2, keys, first + second)).get("oldest").view();
+    expect(stats).toEqual({ views: 0, likes: 0, shares: 0 });
+  });
+
+  test("leaves an object whose migration throws to its calls", async () => {
+    const { deploy } = start();
+    await (await deploy("stats = { views: 0 };")).edit();
+    const raised = "static version = 1; stats = { views: 0, likes: 0 };";
+    await expect((await deploy(`${raised} migrate() { throw new Error("no"); }`)).edit()).rejects.toThrow("migrate()");
+    expect(await (await deploy(`${raised} migrate() { this.stats.likes = 0; } more() {}`)).edit()).toBe(2);
   });
 
   test.each([
@@ -82,7 +173,8 @@ describe("a key that is added to a record", () => {
     ["a key without a value", "{ views: 0 }", "", "{ views: 0, note: undefined }"],
     ["a record in place of null", "null", "", "{ views: 0 }"],
     ["a date as the key", "{ '2027-01-01': 0 }", "", "{ '2027-01-02': 0 }"],
-    ["a weekday as the key", "{ total: 0, monday: 0 }", "", "{ total: 0, tuesday: 0 }"],
+    ["a weekday as the key", "{ total: 0, [String('monday')]: 0 }", "", "{ total: 0, [String('tuesday')]: 0 }"],
+    ["a key that a condition selects", "{ monday: 0 }", "", "Date.now() < 0 ? { monday: 0 } : { tuesday: 0 }"],
     ["a key of a state that no object is in", "{ tries: 0 }", "this.value = { result: 1 }", "{ tries: 0, limit: 3 }"],
     ["a setting that was undefined", "{ host: undefined }", "", "{ host: 'a' }"],
     ["a random key", "{ ['k' + Math.random().toString(36).slice(2)]: 0 }", "", undefined],
