@@ -75,7 +75,7 @@ export async function checkAddedKeys(
         .flatMap((traits) => newKeysOf(description, traits))
         .filter(({ path, key }) => !isAccepted(path, key));
     });
-  const versions = layouts?.listed.map(([, layout]) => layout.version);
+  const versions = isOpened || version === 0 ? [version] : layouts?.listed.map(([, layout]) => layout.version);
   const areKnown = versions?.every((one) => one >= 0) === true;
   if (areKnown && (await Promise.all(versions.map(newKeysFor))).flat().length === 0) return;
 
