@@ -1,4 +1,4 @@
-import { isFingerprint } from "../../services/object/classes/constructed-fields.ts";
+import { isFingerprint } from "../../encoding/classes/constructed-fields.ts";
 import type { StoredObjects } from "../../services/object/data/stored-objects.ts";
 import { type Expected, needsSurvey, Unmigrated } from "../../services/object/runner/unmigrated.ts";
 import type { OpenedClasses } from "../../services/object/store/opened-classes.ts";

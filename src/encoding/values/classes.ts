@@ -37,6 +37,8 @@ export class Classes {
   readonly #codecsByName = new Map<string, Codec>();
   /** Instances that were stored field by field before their class got a codec. They stay in that form. */
   readonly #unencoded = new WeakSet<object>();
+  /** By placeholder, why the stored instances that have it cannot be used. */
+  readonly #problems = new Map<object, string>();
   /** By prototype, the listed names of the classes of all evaluations of the app's module. */
   #evaluated: WeakMap<object, string> | undefined;
 
@@ -128,10 +130,21 @@ export class Classes {
     return this.#prototypes.get(name) ?? this.#add(name, this.#placeholderOf(name));
   }
 
-  #placeholderOf(name: string): object {
-    if (name.endsWith(ENCODED)) return opaquePlaceholderOf(name.slice(0, -ENCODED.length));
-    if (!this.#codecsByName.has(name + ENCODED)) return placeholderOf(name, "which `static classes` does not list");
-    return placeholderOf(name, "from before the class had `encode`: make a new one from its fields in migrate()");
+  /** Describes an instance that has a placeholder instead of its class, with advice. Undefined for any other. */
+  whyUnusable(instance: object): string | undefined {
+    return this.#problems.get(Object.getPrototypeOf(instance));
+  }
+
+  #placeholderOf(stored: string): object {
+    const isEncoded = stored.endsWith(ENCODED);
+    const name = isEncoded ? stored.slice(0, -ENCODED.length) : stored;
+    const isListed = this.#codecsByName.has(name + ENCODED);
+    const unlisted = `which \`static classes\` does not list${isEncoded ? " with `encode` and `decode`" : ""}`;
+    const outdated = "from before the class had `encode`: make a new one from its fields in migrate()";
+    const problem = `a stored instance of ${name}, ${isListed ? outdated : unlisted}`;
+    const placeholder = isEncoded ? opaquePlaceholderOf(name, problem) : placeholderOf(problem);
+    this.#problems.set(placeholder, isListed ? problem : `${problem}. ${adviceOnUnlisted(name, isEncoded)}`);
+    return placeholder;
   }
 
   #add(name: string, prototype: object): object {
@@ -141,20 +154,27 @@ export class Classes {
   }
 }
 
+function adviceOnUnlisted(name: string, isEncoded: boolean): string {
+  const entry = isEncoded ? "{ class: NewName, encode, decode }" : "NewName";
+  return (
+    `If the class has a new name, keep the stored one: \`static classes = { ${JSON.stringify(name)}: ${entry} }\`. ` +
+    "If it is gone, list it for one more release, which increases `version` and replaces each instance in migrate()"
+  );
+}
+
 /** A prototype that throws on any access that may be meant for a method or getter of the missing class. */
-function placeholderOf(name: string, problem: string): object {
+function placeholderOf(problem: string): object {
   const get = (target: object, key: string | symbol, receiver: unknown) => {
     if (typeof key === "symbol" || key in target || PROBED.has(key)) return Reflect.get(target, key, receiver);
-    throw new Misuse(`${key}: this is a stored instance of ${name}, ${problem}`);
+    throw new Misuse(`${key}: this is ${problem}`);
   };
   return new Proxy({}, { get });
 }
 
 /** A prototype for encoded instances. They have no fields, so it also throws on assignment and on conversion. */
-function opaquePlaceholderOf(name: string): object {
+function opaquePlaceholderOf(name: string, problem: string): object {
   const refuse = (key: string | symbol): never => {
-    const problem = "which `static classes` does not list with `encode` and `decode`";
-    throw new Misuse(`${String(key)}: this is a stored instance of ${name}, ${problem}`);
+    throw new Misuse(`${String(key)}: this is ${problem}`);
   };
   const get = (target: object, key: string | symbol) =>
     typeof key === "symbol" || key === "then" || key === "constructor" ? Reflect.get(target, key) : refuse(key);

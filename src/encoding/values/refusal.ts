@@ -35,7 +35,7 @@ export class Refusal {
 }
 
 /** The shortest path from `root` to `target`, such as `.lines[3]`; empty if there is none. */
-function pathTo(target: unknown, root: unknown): string {
+export function pathTo(target: unknown, root: unknown): string {
   if (!isObject(root) || root === target) return "";
   const paths = new Map<object, string>([[root, ""]]);
   // The loop also visits the objects that it adds.

@@ -1,7 +1,7 @@
 import { isObject } from "../../../base/is-object.ts";
+import { type Listing, listedOf } from "../../../encoding/classes/listed-classes.ts";
 import type { IndexDefinition } from "./index-definition.ts";
 import { stepsOf } from "./index-key.ts";
-import { type Listing, listedOf } from "./listed-classes.ts";
 
 // A path that leads to a getter of a listed class finds nothing. Its names cannot prove that, since a record may have a key of
 // the same name. So they only tell which paths to follow, in a sample, in stored objects and after calls.

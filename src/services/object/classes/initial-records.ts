@@ -1,9 +1,9 @@
 import type { AnyNode } from "acorn";
 import { isObject } from "../../../base/is-object.ts";
+import { type Initializer, readInitializers } from "../../../encoding/classes/constructed-fields.ts";
 import { keyOf } from "../../../encoding/classes/declared-fields.ts";
 import type { Constructor } from "../../../encoding/classes/hidden-state.ts";
 import { childrenOf, functionName, nameOf } from "../../../encoding/classes/syntax.ts";
-import { type Initializer, readInitializers } from "./constructed-fields.ts";
 
 /** The plain objects in the initial values, by a path such as `stats.day`. */
 export type InitialRecords = ReadonlyMap<string, InitialRecord>;

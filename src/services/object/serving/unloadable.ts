@@ -1,6 +1,6 @@
 import { RaftError } from "../../../base/errors/errors.ts";
+import { hidingFieldOf } from "../../../encoding/classes/misfits.ts";
 import type { Description } from "../classes/description.ts";
-import { hidingFieldOf } from "../classes/mismatch.ts";
 import { mistakeOfGetter } from "../classes/mistakes.ts";
 import { quote } from "../common/limits.ts";
 import type { StoredFields } from "../executor/stored-fields.ts";

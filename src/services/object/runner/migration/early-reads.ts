@@ -1,7 +1,7 @@
 import type { AnyNode } from "acorn";
+import { assignedIn } from "../../../../encoding/classes/assigned-names.ts";
 import { keyOf } from "../../../../encoding/classes/declared-fields.ts";
 import { childrenOf, nameOf, prototypesFrom } from "../../../../encoding/classes/syntax.ts";
-import { assignedIn } from "../../classes/assigned-names.ts";
 import { migrateOf, referencesTo } from "./reads-of-old.ts";
 
 // Destructuring reads `old` before any step has run, so only the source shows which step uses the value.

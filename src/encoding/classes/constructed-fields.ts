@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { AnyNode, FunctionExpression } from "acorn";
-import { DEFINES_FIELD, keyOf, SETS_NO_FIELD, stringOf } from "../../../encoding/classes/declared-fields.ts";
-import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "../../../encoding/classes/syntax.ts";
 import { assignedIn, hasBranches, isBlank } from "./assigned-names.ts";
+import { DEFINES_FIELD, keyOf, SETS_NO_FIELD, stringOf } from "./declared-fields.ts";
+import { childrenOf, functionName, nameOf, parseExpression, sourceOf } from "./syntax.ts";
 
 /** What the constructor of a class gives its objects. It is known from the start, so that no query needs the user's code. */
 export interface Constructed {

@@ -1,6 +1,6 @@
 import type { AnyNode } from "acorn";
-import { keyOf, SETS_NO_FIELD, stringOf } from "../../../encoding/classes/declared-fields.ts";
-import { childrenOf, functionName } from "../../../encoding/classes/syntax.ts";
+import { keyOf, SETS_NO_FIELD, stringOf } from "./declared-fields.ts";
+import { childrenOf, functionName } from "./syntax.ts";
 
 const BRANCHES = ["IfStatement", "ConditionalExpression", "LogicalExpression", "SwitchStatement"];
 

@@ -1,9 +1,8 @@
-import type { RaftError } from "../../../base/errors/errors.ts";
-import type { ClassFields } from "../../../encoding/classes/class-fields.ts";
-import { readFields } from "../../../encoding/classes/declared-fields.ts";
-import { type FieldwiseEntry, parseClasses } from "../../../encoding/classes/static-classes.ts";
-import type { Classes } from "../../../encoding/values/classes.ts";
+import type { Classes } from "../values/classes.ts";
+import type { ClassFields } from "./class-fields.ts";
 import { readInitialized } from "./constructed-fields.ts";
+import { readFields } from "./declared-fields.ts";
+import { type FieldwiseEntry, parseClasses } from "./static-classes.ts";
 
 /** A class in `static classes` whose instances are stored field by field. */
 export interface ListedClass {
@@ -21,7 +20,7 @@ export interface Listing {
 }
 
 /** Like `parseClasses`. @returns also what the source says about the classes without a codec. */
-export function readClasses(declared: unknown, refuse: (problem: string) => RaftError): Listing {
+export function readClasses(declared: unknown, refuse: (problem: string) => Error): Listing {
   const { classes, fieldwise } = parseClasses(declared, refuse);
   return { classes, listed: new Map(fieldwise.map((entry) => [entry.name, listedClassOf(entry)])) };
 }
