@@ -139,15 +139,19 @@ export interface SimpleStateMachine<Command = unknown, Result = unknown, Query =
    * it fails each snapshot with its path, and the log is kept.
    *
    * A key that a deploy adds to a plain object of the initial state, at any depth, gets its initial value once, unless
-   * the stored object has that key. A key that a command has deleted stays deleted.
+   * the stored object has that key. A key that a command has deleted stays deleted. The items of an array get no keys.
+   *
+   * Unless `migrate` is about to run, new code is refused with `ERR_MACHINE_MODULE` if an object of the initial state has
+   * both lost and gained a key, or is of another kind. That is not checked if `options` have changed. It is also refused if,
+   * after any `migrate`, a stored instance's class is not listed, or initializes a field that the instance lacks.
    */
   state: unknown;
   /** Answers a query from the state without changing it. It must be synchronous. Without it, every query fails. */
   query?(query: Query): Answer;
   /**
    * Changes `state` after it was loaded from a snapshot of the lower version `from`, and has got its new keys. It must be
-   * synchronous and deterministic. Its clock shows the year 2000, and its random numbers are predictable. If it throws,
-   * the start fails. Commands that are replayed see the migrated state, and all peers then continue from one peer's state.
+   * synchronous and deterministic. A start tries it on a copy first, and fails if it throws, reads the clock, draws a random
+   * number, returns another object than `state`, or is new under the same `version`. Commands that are replayed see the migrated state, and all peers then continue from one peer's state.
    */
   migrate?(from: number): void;
   /**

@@ -1,7 +1,9 @@
 import { describe, expect, it } from "vitest";
+import { replaceClocks } from "../../src/machine/clock/replace-clocks.ts";
 import { takeSnapshot } from "../../src/machine/contract/snapshots.ts";
 import { factoryOf } from "../../src/machine/loading/load.ts";
 import { beginMachineRestoration, restoreMachine } from "../../src/machine/state-field/restore.ts";
+import { reviewSnapshot } from "../../src/machine/state-field/review.ts";
 import type { StateMachine, StateMachineClass } from "../../src/machine/state-machine.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 
@@ -64,6 +66,49 @@ describe("the snapshot", () => {
       code: "ERR_MACHINE_MODULE",
       message: expect.stringContaining("state.a.run"),
     });
+  });
+});
+
+describe("the constructor's own state", () => {
+  it("fails the snapshot once a helper has changed it", async () => {
+    const original = { ledger: { balances: new Map() } };
+    const machine = await machineOf(original);
+    original.ledger.balances.set("ada", 5);
+    expect(() => machine.snapshot()).toThrow("state.ledger.balances has changed");
+  });
+
+  it("may be frozen later, or change as a part of the state", async () => {
+    const original = { defaults: { limit: 1 } };
+    const machine = await machineOf(original);
+    Object.freeze(original);
+    machine.state = { settings: original.defaults };
+    original.defaults.limit++;
+    expect(handOver(machine, await machineOf(null))).toEqual({ settings: { limit: 2 } });
+  });
+});
+
+describe("a snapshot of flotilla 0.4.0", () => {
+  const header = { version: 0, keys: [{ total: null, goods: 1 }, { 0: 2 }, { name: null }] };
+  const text = `\xc1flotilla/state/1\n${JSON.stringify(header)}\n[{"total":5,"goods":[{"name":"lamp"}]}]`;
+  const read = () => [Buffer.from(text, "latin1")];
+
+  it("passes the rules that need more facts", async () => {
+    const machine = await machineOf({ sum: 0, goods: new Map() }, { migrate() {} });
+    expect(reviewSnapshot(machine, read, 0)).toEqual({ toMigration: undefined, toShape: undefined });
+  });
+
+  it("gives a replay the keys of items and the clock of that release, to which new code gets objections", async () => {
+    function migrate(this: { state: { total: number } }) {
+      this.state.total = Date.now();
+    }
+    replaceClocks();
+    const machine = await machineOf({ total: 0, goods: [{ name: "pen", cents: 9 }] }, { version: 1, migrate });
+    expect(reviewSnapshot(machine, read, 0)).toEqual({
+      toMigration: expect.stringContaining("clock"),
+      toShape: expect.stringContaining("cents"),
+    });
+    restoreMachine(machine, read(), 0);
+    expect(machine.state).toEqual({ total: Date.UTC(2000, 0), goods: [{ name: "lamp", cents: 9 }] });
   });
 });
 

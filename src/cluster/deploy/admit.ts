@@ -5,6 +5,7 @@ import { fileOfCode } from "./kept/kept-release.ts";
 import { checkNames } from "./name-check.ts";
 import { sourceOf, withStateOf } from "./one-state.ts";
 import type { Release } from "./release.ts";
+import { checkShape } from "./shape-check.ts";
 import { checkVersions, type Replayed, replayedFrom, type StoredVersions } from "./version-check.ts";
 
 // The one decision of a deploy. README.md has its table.
@@ -36,6 +37,7 @@ export function admit(release: Release, stores: readonly StoredVersions[], voter
   const source = sourceOf(release, stores);
   const admission = checkVersions(machine, stores, obstacle, source);
   if (checks.code) checkCode(machine, withStateOf(source, stores), voters, obstacle);
+  checkShape(release, stores);
   return admission;
 }
 
@@ -75,5 +77,7 @@ function afterRunOf({ version, code, lastCommand }: Replayed, stores: readonly S
     ...store,
     state: store.state !== undefined && store.state.version > version ? store.state : stopped,
     runs: [],
+    // The run writes another snapshot, which the final start reviews.
+    objections: undefined,
   }));
 }

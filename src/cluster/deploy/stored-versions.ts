@@ -8,6 +8,7 @@ import {
   type VersionRun,
   VersionScanner,
 } from "../../machine/release/versions.ts";
+import type { Objections } from "../../machine/state-field/review.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 import { readLog } from "../../raft/entry.ts";
 import type { AppliedState, Store } from "../../storage/store.ts";
@@ -28,6 +29,8 @@ export interface VersionReport {
   readonly lastTerm?: number | undefined;
   /** See `StoredVersions.kept`. */
   readonly kept?: ReadonlyMap<string, FoundCode> | undefined;
+  /** See `StoredVersions.objections`. */
+  readonly objections?: Objections | undefined;
 }
 
 /** About how many bytes of the log are read at a time. */

@@ -85,8 +85,8 @@ export class VersionAdmission {
   /** @param report undefined for a built-in state machine. */
   opened(name: PeerId, report: VersionReport | undefined, isVoter: boolean, evidence?: Evidence): void {
     if (report === undefined) return;
-    const { machine, state, runs, names, lastTerm, kept } = report;
-    const store = { name, state, runs, names, lastTerm, kept, catchesUp: isVoter };
+    const { machine, state, runs, names, lastTerm, kept, objections } = report;
+    const store = { name, state, runs, names, lastTerm, kept, objections, catchesUp: isVoter };
     this.#latest.set(name, { store, code: machine.code });
     if (this.#previous !== undefined) return;
     this.#machine = machine;

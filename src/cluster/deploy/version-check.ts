@@ -4,6 +4,7 @@ import { unlessThrown } from "../../base/errors/thrown.ts";
 import type { MachineNames } from "../../machine/release/names.ts";
 import { versionNumber } from "../../machine/release/version-number.ts";
 import type { Declaration, VersionRun } from "../../machine/release/versions.ts";
+import type { Objections } from "../../machine/state-field/review.ts";
 import { majority } from "../../raft/quorum.ts";
 import type { AppliedState } from "../../storage/store.ts";
 import { FOR_NEWER_STATE, IN_DEVELOPMENT } from "./advice.ts";
@@ -28,6 +29,8 @@ export interface StoredVersions {
   readonly lastTerm?: number | undefined;
   /** The other code in its folder; see `CodeKeeper.findOthers`. Default: none. */
   readonly kept?: ReadonlyMap<string, FoundCode> | undefined;
+  /** What speaks against a start of the release from its snapshot; see shape-check.ts. Default: nothing. */
+  readonly objections?: Objections | undefined;
 }
 
 /** The version of a state's format, and that of the commands after it. */

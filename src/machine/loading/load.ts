@@ -125,7 +125,7 @@ export async function factoryOf(
     if (missing !== undefined) throw failed(`the state machine of ${source} ${missing}`);
     refuseIdleMembers(machine);
     try {
-      return complete(machine, { Class: Machine, create });
+      return complete(machine, { Class: Machine, options, create });
     } catch (cause) {
       throw failed(`the state machine of ${source} cannot be stored: ${messageOf(cause)}`);
     }

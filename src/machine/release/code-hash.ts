@@ -18,7 +18,7 @@ const codes = new WeakMap<object, string>();
  * @param imports see `importsOf`.
  */
 export function hashOfCode(source: string, options: unknown, imports: readonly string[] = []): string {
-  const code = `${hashOfText(source)}-${hashOf(describe(options, []))}`;
+  const code = `${hashOfText(source)}-${hashOfOptions(options)}`;
   return imports.length === 0 ? code : `${code}-${hashOf(imports.toSorted().join())}`;
 }
 
@@ -32,7 +32,12 @@ export function isHashOf(stored: string | undefined, running: string): boolean {
 
 /** Whether a {@link hashOfCode} was made with these options. */
 export function hasOptions(code: string, options: unknown): boolean {
-  return code.split("-")[1] === hashOf(describe(options, []));
+  return code.split("-")[1] === hashOfOptions(options);
+}
+
+/** The part of {@link hashOfCode} that identifies the options. */
+export function hashOfOptions(options: unknown): string {
+  return hashOf(describe(options, []));
 }
 
 /** The hash of a file's text, whatever its line endings. */

@@ -6,6 +6,7 @@ import { contractWarning, problemOf } from "../contract/declarations.ts";
 import { BUILT_IN_VERSION } from "../offers.ts";
 import { SESSION_HEADER_BYTES } from "../sessions.ts";
 import { storesState } from "../state-field/stores-state.ts";
+import { describeUnstoredState } from "../state-field/unstored-state.ts";
 import type { AnyStateMachine } from "../state-machine.ts";
 import { codeOf } from "./code-hash.ts";
 import { type MachineNames, namesOf } from "./names.ts";
@@ -62,6 +63,8 @@ export interface Declaration {
   readonly canMigrate: boolean;
   /** See `storesState`. Default false. */
   readonly storesState?: boolean;
+  /** See `describeUnstoredState`. */
+  readonly unstoredState?: string | undefined;
   /** See `hashOfCode`. */
   readonly code: string;
   /** See `namesOf`. */
@@ -98,6 +101,7 @@ export function declarationOf(machine: AnyStateMachine): Declaration {
     isDurable,
     canMigrate,
     storesState: storesState(machine),
+    unstoredState: describeUnstoredState(machine),
     code: codeOf(machine),
     names: namesOf(machine),
   };

@@ -1,12 +1,15 @@
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import { ownModule } from "../../home.ts";
+import { hashOfOptions } from "../release/code-hash.ts";
 import type { AnyStateMachine, DeclaredMachine, SimpleStateMachine } from "../state-machine.ts";
 import { storesState } from "./stores-state.ts";
 
 /** Where an instance of a machine's class comes from. */
 export interface Maker {
   readonly Class: object;
+  /** The options, of which the constructor gets a copy. */
+  readonly options: unknown;
   /** Creates another instance. */
   readonly create: () => AnyStateMachine;
 }
@@ -18,7 +21,9 @@ const makers = new WeakMap<object, Maker>();
  * @throws Error as `adopt` does.
  */
 export function complete(machine: DeclaredMachine, maker: Maker): AnyStateMachine {
-  if (storesState(machine)) loadStoredState().adopt(machine as SimpleStateMachine, maker.Class);
+  if (storesState(machine)) {
+    loadStoredState().adopt(machine as SimpleStateMachine, maker.Class, hashOfOptions(maker.options));
+  }
   makers.set(machine, maker);
   return machine as AnyStateMachine;
 }

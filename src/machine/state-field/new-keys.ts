@@ -1,5 +1,6 @@
 import { types } from "node:util";
 import { isObject } from "../../base/is-object.ts";
+import type { Classes } from "../../encoding/values/classes.ts";
 import { defineField } from "../../encoding/values/decoder.ts";
 
 // A deploy may add keys to the initial state. A stored state lacks those, but also the keys that commands have deleted.
@@ -12,38 +13,86 @@ import { defineField } from "../../encoding/values/decoder.ts";
 export type Keys = readonly KeysOfObject[];
 type KeysOfObject = Readonly<Record<string, number | null>>;
 
-/** The keys of an initial state. */
-export function keysOf(initial: unknown): Keys {
+/** The kinds of objects, by the letters that snapshots record. The fields of the kind `c` belong to a codec. */
+export const KINDS = {
+  r: "a plain object",
+  a: "an array",
+  m: "a Map",
+  s: "a Set",
+  d: "a Date",
+  t: "a typed array",
+  i: "an instance of a class",
+  c: "an instance of a class",
+} as const;
+export type Kind = keyof typeof KINDS;
+
+/** What a snapshot records of an initial state. */
+export interface Outline {
+  readonly keys: Keys;
+  /** The {@link Kind} of the object at each position. */
+  readonly kinds: string;
+}
+
+/** The outline of an initial state. */
+export function outlineOf(initial: unknown, classes: Classes): Outline {
   const positions = new Map<object, number>(isObject(initial) ? [[initial, 0]] : []);
   const positionOf = (value: unknown) => (isObject(value) ? positions.getOrInsert(value, positions.size) : null);
   // The iteration includes what is added during it.
-  return Array.from(positions.keys(), (holder) => {
+  const keys = Array.from(positions.keys(), (holder) => {
     const members = [...membersOf(holder)].filter(([, value]) => isRecord(holder) || isObject(value));
     return Object.fromEntries(members.map(([key, value]) => [key, positionOf(value)]));
   });
+  return { keys, kinds: Array.from(positions.keys(), (value) => kindOf(value, classes)).join("") };
+}
+
+function kindOf(value: object, classes: Classes): Kind {
+  if (isRecord(value)) return "r";
+  if (classes.codecOf(value, false) !== undefined) return "c";
+  if (Array.isArray(value)) return "a";
+  if (types.isMap(value)) return "m";
+  if (types.isSet(value)) return "s";
+  if (types.isDate(value)) return "d";
+  return ArrayBuffer.isView(value) ? "t" : "i";
 }
 
 /**
  * Gives the plain records of a stored state the keys that are new in `initial`, unless they have them. The values are not
  * copied.
  * @param known the keys of the initial state of the code that has stored it.
+ * @param fillsItems whether to fill the items of arrays too, by their positions, which commands may have changed.
+ * @returns the first key that was filled within an array, if any.
  */
-export function fillNewKeys(state: unknown, initial: unknown, known: Keys): void {
+export function fillNewKeys(state: unknown, initial: unknown, known: Keys, fillsItems: boolean): string | undefined {
+  let keyOfItem: string | undefined;
   const visited = new Map<object, Set<object>>();
-  const places: [stored: unknown, fresh: unknown, keys: KeysOfObject | undefined][] = [[state, initial, known[0]]];
+  const places: [stored: unknown, fresh: unknown, keys: KeysOfObject | undefined, isInArray: boolean][] = [
+    [state, initial, known[0], false],
+  ];
   // The loop also visits the places that it adds.
-  for (const [stored, fresh, keys = {}] of places) {
+  for (const [stored, fresh, keys = {}, isInArray] of places) {
     if (!isObject(stored) || !isObject(fresh)) continue;
+    const isArray = Array.isArray(stored) || Array.isArray(fresh);
+    if (isArray && !fillsItems) continue;
     const counterparts = visited.getOrInsert(fresh, new Set());
     if (counterparts.has(stored)) continue;
     counterparts.add(stored);
     const members = membersOf(stored);
     for (const [key, value] of membersOf(fresh)) {
       const position = Object.hasOwn(keys, key) ? keys[key] : undefined;
-      if (members.has(key)) places.push([members.get(key), value, known[position ?? -1]]);
-      else if (position === undefined && isRecord(stored) && isRecord(fresh)) defineField(stored, key, value);
+      if (members.has(key)) places.push([members.get(key), value, known[position ?? -1], isInArray || isArray]);
+      else if (position === undefined && isRecord(stored) && isRecord(fresh)) {
+        defineField(stored, key, value);
+        if (isInArray) keyOfItem ??= key;
+      }
     }
   }
+  return keyOfItem;
+}
+
+/** The code that reads the entry of a Map, for its key in {@link Keys}. */
+export function entryStep(key: string): string {
+  const text = key.slice(key.indexOf(" ") + 1);
+  return `.get(${key.startsWith("string ") ? JSON.stringify(text) : text}${key.startsWith("bigint ") ? "n" : ""})`;
 }
 
 /** What a path can lead to from an object: its properties, or the values of a Map whose keys are no objects. */

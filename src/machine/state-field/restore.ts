@@ -1,5 +1,5 @@
 import { RaftError } from "../../base/errors/errors.ts";
-import { constructMachine, migrationEntry, runAt } from "../clock/command-clock.ts";
+import { constructMachine, hasReadClockOrRandom, migrationEntry, runAt } from "../clock/command-clock.ts";
 import { refuseUnfinished } from "../contract/promises.ts";
 import { beginRestoration, restoreSnapshot } from "../contract/snapshots.ts";
 import { type GradualMachine, restoresGradually } from "../offers.ts";
@@ -7,6 +7,7 @@ import { versionNumber } from "../release/version-number.ts";
 import type { Restoration, SimpleStateMachine } from "../state-machine.ts";
 import { loadStoredState, type Maker, makerOf } from "./instances.ts";
 import { isStoredState, SIGNATURE } from "./signature.ts";
+import type { ReadState } from "./stored-state.ts";
 import { storesState } from "./stores-state.ts";
 
 // A machine in memory may gain or lose its own `snapshot` in a deploy. So the writer of a snapshot decides who reads it.
@@ -35,13 +36,23 @@ export function restoreMachine(machine: Restorable, chunks: Iterable<Uint8Array>
     restoreSnapshot({ restore: (parts) => machine.restore(parts, version) }, chunks);
     return;
   }
+  const from = restoreUnmigrated(machine, maker, chunks)?.header.version ?? version;
+  if (from !== undefined && storesState(machine)) migrate(machine, versionNumber(from));
+}
+
+/**
+ * The part of {@link restoreMachine} before the migration.
+ * @returns undefined if the machine's own `snapshot` has written the chunks.
+ */
+export function restoreUnmigrated(
+  machine: Restorable,
+  maker: Maker,
+  chunks: Iterable<Uint8Array>,
+): ReadState | undefined {
   const { start, all } = peek(chunks);
-  if (isStoredState(start)) {
-    restoreField(machine, maker, Buffer.concat([...all]));
-    return;
-  }
+  if (isStoredState(start)) return restoreField(machine, maker, Buffer.concat([...all]));
   restoreSnapshot(typeof machine.restore === "function" ? machine : { restore: refuseOwnSnapshot }, all);
-  if (version !== undefined && storesState(machine)) migrate(machine, versionNumber(version));
+  return undefined;
 }
 
 /** Like `beginRestoration`. Its `add` throws for a snapshot of the field `state`, which {@link restoreMachine} reads. */
@@ -58,21 +69,35 @@ export function beginMachineRestoration(machine: GradualMachine): Restoration {
   };
 }
 
-function restoreField(machine: object, { Class, create }: Maker, bytes: Buffer): void {
+function restoreField(machine: object, { Class, create }: Maker, bytes: Buffer): ReadState {
   if (!Object.hasOwn(machine, "state")) throw new RaftError("ERR_MACHINE_MODULE", KEEP_STATE);
   // Only a machine with `beginRestore` is restored after it has been used.
   const { state: initial } = (restoresGradually(machine) ? create() : machine) as SimpleStateMachine;
-  const { state, version } = loadStoredState().read(bytes, Class, initial);
-  (machine as SimpleStateMachine).state = state;
-  if (storesState(machine)) migrate(machine, version);
+  const read = loadStoredState().read(bytes, Class, initial);
+  (machine as SimpleStateMachine).state = read.state;
+  return read;
 }
 
-/** Peers load a snapshot at different times and marks, so the clock and the random numbers depend only on the version. */
-function migrate(machine: object, from: number): void {
+/** What a call of `migrate` has done beside changing the state. */
+export interface Migration {
+  readonly returned: unknown;
+  readonly hasReadClockOrRandom: boolean;
+}
+
+/**
+ * Peers load a snapshot at different times and marks, so the clock and the random numbers depend only on the version. A
+ * new version that uses them is refused; see review.ts. One that has accepted commands must keep getting these values.
+ * @returns undefined if the state has the machine's version.
+ */
+export function migrate(machine: object, from: number): Migration | undefined {
   const simple = machine as SimpleStateMachine;
   const to = versionNumber(simple.version);
-  const run = () => refuseUnfinished(simple.migrate?.(from), "migrate");
-  if (from < to) runAt(migrationEntry(to), () => constructMachine(run));
+  const run = () => {
+    const returned: unknown = simple.migrate?.(from);
+    refuseUnfinished(returned, "migrate");
+    return { returned, hasReadClockOrRandom: hasReadClockOrRandom() };
+  };
+  return from < to ? runAt(migrationEntry(to), () => constructMachine(run)) : undefined;
 }
 
 function refuseOwnSnapshot(): never {

@@ -1,3 +1,6 @@
+import { readFields } from "../../encoding/classes/declared-fields.ts";
+import { readClasses } from "../../encoding/classes/listed-classes.ts";
+import { mismatchOf } from "../../encoding/classes/misfits.ts";
 import { parseClasses } from "../../encoding/classes/static-classes.ts";
 import { Classes } from "../../encoding/values/classes.ts";
 import { deserializeExactly, serializeExactly } from "../../encoding/values/exact-copy.ts";
@@ -5,7 +8,9 @@ import { Refusal } from "../../encoding/values/refusal.ts";
 import { versionNumber } from "../release/version-number.ts";
 import type { SimpleStateMachine } from "../state-machine.ts";
 import { freezeFields, ONLY_STATE, ownLockOf } from "./frozen-fields.ts";
-import { fillNewKeys, type Keys, keysOf } from "./new-keys.ts";
+import { fillNewKeys, type Keys, outlineOf } from "./new-keys.ts";
+import { watchOriginal } from "./original-state.ts";
+import { findOutlineChange } from "./outline-changes.ts";
 import { SIGNATURE } from "./signature.ts";
 import { STORES_STATE } from "./stores-state.ts";
 
@@ -22,6 +27,15 @@ interface Header {
   readonly version: number;
   /** The keys of its initial state. */
   readonly keys: Keys;
+  /** Missing if flotilla 0.4.0 has written the snapshot, which ignores it. */
+  readonly shape?: {
+    /** See `Outline.kinds`. */
+    readonly kinds: string;
+    /** The `hashOfOptions` of the machine. */
+    readonly options: string;
+    /** Whether it had `migrate`. */
+    readonly migrates: boolean;
+  };
 }
 
 /** V8's errors for a change of a frozen object. */
@@ -31,17 +45,25 @@ const classesByMachine = new WeakMap<object, Classes>();
 
 /**
  * Gives a new instance its own copy of `state`, a `snapshot`, and a `query` if it has none. Freezes its other fields.
+ * @param options the `hashOfOptions` of the instance.
  * @throws Error if `static classes` is invalid, the initial state cannot be stored, or another field could change.
  */
-export function adopt(machine: SimpleStateMachine, Class: object): void {
+export function adopt(machine: SimpleStateMachine, Class: object, options: string): void {
   const classes = classesOf(Class);
-  machine.state = deserializeExactly(textOf(machine.state, classes, ownLockOf), classes);
-  const header: Header = { version: versionNumber(machine.version), keys: keysOf(machine.state) };
+  const original = machine.state;
+  machine.state = copyOf(original, Class);
+  const checkOriginal = watchOriginal(original, classes);
+  const { keys, kinds } = outlineOf(machine.state, classes);
+  const shape = { kinds, options, migrates: typeof machine.migrate === "function" };
+  const header: Header = { version: versionNumber(machine.version), keys, shape };
   const head = Buffer.concat([SIGNATURE, Buffer.from(`${JSON.stringify(header)}\n`)]);
   const { apply, query = refuseQuery } = machine;
   const methods = {
     [STORES_STATE]: true,
-    snapshot: () => [head, Buffer.from(textOf(machine.state, classes))],
+    snapshot() {
+      checkOriginal(machine.state);
+      return [head, Buffer.from(textOf(machine.state, classes))];
+    },
     // A `restore` that is kept for old snapshots needs a new instance, and `migrate` must follow it.
     beginRestore: undefined,
     ...(query === refuseQuery && { query }),
@@ -50,15 +72,89 @@ export function adopt(machine: SimpleStateMachine, Class: object): void {
   freezeFields(machine, methods);
 }
 
+/** A copy of an initial state. @throws TypeError if that cannot be stored. */
+export function copyOf(initial: unknown, Class: object): unknown {
+  const classes = classesOf(Class);
+  return deserializeExactly(textOf(initial, classes, ownLockOf), classes);
+}
+
+/** A snapshot of the field `state`, as a release has read it. */
+export interface ReadState {
+  readonly state: unknown;
+  readonly header: Header;
+  /** A new key that the items of an array have got. */
+  readonly keyOfItem: string | undefined;
+}
+
 /**
  * Decodes a snapshot that begins with the signature, and fills in the keys that are new in `initial`.
  * @param initial the state of a new instance, of which the result takes parts.
- * @returns the state, and the version that has written it.
  * @throws Error if `static classes` is invalid, or a codec fails.
  */
-export function read(snapshot: Buffer, Class: object, initial: unknown): { state: unknown; version: number } {
-  const { version, keys, text } = split(snapshot);
-  return { state: deserializeExactly(text, classesOf(Class), (state) => fillNewKeys(state, initial, keys)), version };
+export function read(snapshot: Buffer, Class: object, initial: unknown): ReadState {
+  const { text, ...header } = split(snapshot);
+  let keyOfItem: string | undefined;
+  const state = deserializeExactly(text, classesOf(Class), (stored) => {
+    // flotilla 0.4.0 has filled the items of arrays, and the commands that it has logged since then rely on that.
+    keyOfItem = fillNewKeys(stored, initial, header.keys, header.shape === undefined);
+  });
+  return { state, header, keyOfItem };
+}
+
+/**
+ * Describes how a release's declarations would misread a snapshot, with advice. Undefined if they would not.
+ * @param machine a new instance of the release.
+ * @param options its `hashOfOptions`.
+ */
+export function findMisreading(
+  { header: { version: from, keys, shape }, keyOfItem }: ReadState,
+  machine: SimpleStateMachine,
+  Class: object,
+  options: string,
+): string | undefined {
+  if (keyOfItem !== undefined) {
+    return (
+      `the items of an array have gained the key ${keyOfItem} in the initial state. An earlier flotilla has written the ` +
+      "snapshot, so each stored item would get the value of whichever item has its position. Start the previous release " +
+      "with this flotilla, and call snapshot(). Then set the key of the stored items in migrate()"
+    );
+  }
+  if (shape === undefined) return undefined;
+  const version = versionNumber(machine.version);
+  const migrates = typeof machine.migrate === "function";
+  if (migrates && from < version) return undefined;
+  if (migrates && !shape.migrates) {
+    return (
+      `the state machine has gained migrate(), which would never run, since the stored state has version ${from} too. ` +
+      `Declare \`version = ${from + 1}\`. If the method is meant for something else, give it another name`
+    );
+  }
+  // Any key may follow from the options, and the old ones are not stored.
+  if (shape.options !== options) return undefined;
+  const fresh = outlineOf(machine.state, classesOf(Class));
+  return findOutlineChange({ keys, kinds: shape.kinds }, fresh, version, Math.max(version, from + 1));
+}
+
+/**
+ * Describes the first instance in a state that its class would misread, or that has none, with advice.
+ * @throws TypeError if the state cannot be stored.
+ */
+export function findMisfit(state: unknown, Class: object): string | undefined {
+  const classes = classesOf(Class);
+  if (classes.size === 0) return undefined;
+  const { classes: declared = {}, prototype } = Class as { readonly classes?: unknown; readonly prototype: object };
+  const known = { ...readClasses(declared, refuseClasses), fields: readFields(prototype) };
+  let found: string | undefined;
+  classes.onEncoded = (instance) => {
+    const unusable = classes.whyUnusable(instance);
+    found ??= unusable === undefined ? mismatchOf(instance, known) : `the state has ${unusable}`;
+  };
+  try {
+    textOf(state, classes);
+  } finally {
+    classes.onEncoded = undefined;
+  }
+  return found;
 }
 
 /** The state in such a snapshot, for comparisons. Instances have their fields, but not their classes. */
@@ -73,8 +169,11 @@ function split(snapshot: Buffer): Header & { readonly text: string } {
 }
 
 function classesOf(Class: { readonly classes?: unknown }): Classes {
-  const refuse = (problem: string) => new TypeError(problem);
-  return classesByMachine.getOrInsertComputed(Class, () => parseClasses(Class.classes ?? {}, refuse).classes);
+  return classesByMachine.getOrInsertComputed(Class, () => parseClasses(Class.classes ?? {}, refuseClasses).classes);
+}
+
+function refuseClasses(problem: string): Error {
+  return new TypeError(problem);
 }
 
 /** @throws TypeError with the path of a part that cannot be stored. */

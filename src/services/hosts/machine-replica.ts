@@ -17,6 +17,8 @@ export interface MachineReplica {
   readonly replica: Replica;
   /** What the replica knows of the versions in the log. Undefined for a built-in state machine. */
   readonly versions: LogVersions | undefined;
+  /** The instance with which the replica began. */
+  readonly instance: AnyStateMachine;
   readonly code: Code;
   readonly kinds: Kinds;
   /** Writes back the changes of a durable state machine. */
@@ -53,5 +55,5 @@ export function replicaOf(
     store.save(EMPTY_SAVE, change);
     replica.writtenBack();
   };
-  return { replica, versions, code, kinds, writeBack };
+  return { replica, instance: machine, versions, code, kinds, writeBack };
 }

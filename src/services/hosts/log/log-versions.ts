@@ -3,6 +3,8 @@ import type { RaftError } from "../../../base/errors/errors.ts";
 import { type Admission, admit } from "../../../cluster/deploy/admit.ts";
 import { checksOf } from "../../../cluster/deploy/checks.ts";
 import type { Release } from "../../../cluster/deploy/release.ts";
+import { reviewStore } from "../../../cluster/deploy/review-store.ts";
+import { checkShape } from "../../../cluster/deploy/shape-check.ts";
 import type { StoredVersions } from "../../../cluster/deploy/version-check.ts";
 import type { LogAhead } from "../../../cluster/deploy/version-tracker.ts";
 import { withAdvice } from "../../../cluster/directory/advice.ts";
@@ -14,6 +16,8 @@ import {
   markIn,
   VersionScanner,
 } from "../../../machine/release/versions.ts";
+import { splitContent } from "../../../machine/snapshot-content.ts";
+import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import { type Batch, EntryKind, packEntries } from "../../../raft/entry.ts";
 import type { Guard, Manifest } from "../layout.ts";
 
@@ -52,15 +56,41 @@ export function checkLog(
   log: readonly Batch[],
 ): Admission & { readonly hasOtherCode: boolean } {
   const known = unrecordedVersion(guard, manifest?.generation);
-  const runs = [...log.reduce((scanner, batch) => scanner.add(batch), new VersionScanner()).runs];
-  // This stands for the mark that the next command will follow.
-  const index = Number.MAX_SAFE_INTEGER;
-  if (known !== undefined) runs.push({ index, mark: { version: machine.version, previous: known }, lastCommand: 0 });
-  const stores = [{ name: "the prefix in etcd", state: manifest, runs }];
+  const stores = [storeOf(machine, guard, manifest, log)];
   const { previous, warning } = admitVersions(machine, stores);
   const refusal = refusalOfCode(machine, stores);
   if (refusal !== undefined && checks.code) throw withAdvice(refusal, BESIDE_HOSTS);
   return { previous: known ?? previous, warning: warning && onEtcd(warning), hasOtherCode: refusal !== undefined };
+}
+
+/**
+ * Checks that a state machine fits the snapshot of its field `state`.
+ * @param instance a new one of that machine.
+ * @throws RaftError as `checkShape` does.
+ */
+export function checkSnapshot(
+  release: Release,
+  instance: AnyStateMachine,
+  found: { guard: Guard; manifest: Manifest; log: readonly Batch[]; chunks: readonly Uint8Array[] },
+): void {
+  const store = storeOf(release.machine, found.guard, found.manifest, found.log);
+  // A machine's own `restore` may change its chunks.
+  const read = () => splitContent(found.chunks.map((chunk) => new Uint8Array(chunk))).machine;
+  checkShape(release, [{ ...store, objections: reviewStore(instance, release.machine, store, read) }]);
+}
+
+function storeOf(
+  machine: Declaration,
+  guard: Guard,
+  manifest: Manifest | undefined,
+  log: readonly Batch[],
+): StoredVersions {
+  const known = unrecordedVersion(guard, manifest?.generation);
+  const runs = [...log.reduce((scanner, batch) => scanner.add(batch), new VersionScanner()).runs];
+  // This stands for the mark that the next command will follow.
+  const index = Number.MAX_SAFE_INTEGER;
+  if (known !== undefined) runs.push({ index, mark: { version: machine.version, previous: known }, lastCommand: 0 });
+  return { name: "the prefix in etcd", state: manifest, runs };
 }
 
 function admitVersions(machine: Declaration, stores: readonly StoredVersions[]): Admission {

@@ -2,11 +2,12 @@ import { Driver, type DriverOptions } from "../../../actors/peer/driver.ts";
 import { timingOf } from "../../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../../actors/recording/traced-raft.ts";
 import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/transport/wire.ts";
-import type { RaftError } from "../../../base/errors/errors.ts";
+import { RaftError } from "../../../base/errors/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
 import type { ChannelReply, ChannelRequest } from "../../../cluster/client/protocol.ts";
 import { secretOfSeed } from "../../../machine/release/secret.ts";
 import { versionNumber } from "../../../machine/release/version-number.ts";
+import { describeUnstoredState } from "../../../machine/state-field/unstored-state.ts";
 import type { Role } from "../../../raft/state.ts";
 import type { PeerStore } from "../../../storage/store.ts";
 import type { Checker } from "./checks/checker.ts";
@@ -119,6 +120,9 @@ export class Process implements Subject {
     const share = new Draw(plan.seed, "own bytes", id).random();
     const withOwnBytes = (inner: WatchedMachine) => (plan.ownBytes ? withSnapshotPrefix(inner, share) : inner);
     this.machine = machine;
+    // Nothing admits the first release.
+    const unstored = deployed === undefined && options.isOwn ? describeUnstoredState(machine.inner) : undefined;
+    if (unstored !== undefined) throw new RaftError("ERR_MACHINE_MODULE", unstored);
     this.driver = new Driver({
       raft: {
         ...plan.limits,

@@ -6,17 +6,20 @@ import { fileOfCode } from "../../../cluster/deploy/kept/kept-release.ts";
 import { admitKinds } from "../../../cluster/deploy/kind-check.ts";
 import type { Obstacle } from "../../../cluster/deploy/obstacle.ts";
 import type { OneState } from "../../../cluster/deploy/one-state.ts";
+import { reviewStore } from "../../../cluster/deploy/review-store.ts";
 import { takesStopSnapshot } from "../../../cluster/deploy/stop-rules.ts";
 import { scanVersions } from "../../../cluster/deploy/stored-versions.ts";
 import { VersionAdmission } from "../../../cluster/deploy/version-admission.ts";
 import { codeOf } from "../../../machine/release/code-hash.ts";
 import type { Kinds } from "../../../machine/release/kind-rules.ts";
 import { declarationOf } from "../../../machine/release/versions.ts";
+import { splitContent } from "../../../machine/snapshot-content.ts";
 import type { PeerId } from "../../../raft/message.ts";
 import type { MemoryStore } from "../../../storage/memory.ts";
 import type { DeployedMachines } from "./checks/full-replay.ts";
 import type { FoundStore } from "./checks/origin.ts";
 import { aliasOfLast } from "./code-alias.ts";
+import { withoutPrefix } from "./snapshot-prefix.ts";
 
 /** The machine that a world's peers run from one start to the next stop. The hash of its code is `codeOf` its instances. */
 export interface Release extends DeployedMachines {
@@ -33,6 +36,8 @@ export interface StoppedStore {
   readonly id: PeerId;
   /** Opens a copy. */
   readonly open: () => MemoryStore;
+  /** See `Plan.ownBytes`. */
+  readonly ownBytes: boolean;
 }
 
 /** What the rules of a start have decided about a deploy. */
@@ -100,16 +105,22 @@ export class Tenure {
 
   /** Opens copies of the stores for the next release. @throws RaftError `ERR_MACHINE_MODULE` if it is of another kind. */
   #open(release: Release, stores: readonly StoppedStore[], voters: readonly PeerId[]) {
-    const declaration = declarationOf(release.createMachine());
+    const instance = release.createMachine();
+    const declaration = declarationOf(instance);
     const codes = [...(this.deployed?.codes ?? [codeOf(this.release.createMachine())]), declaration.code];
     const machine = { ...declaration, code: aliasOfLast(codes) };
     const admission = new VersionAdmission(release.warn ?? processWarning);
     admission.obstacle = release.obstacle;
-    const found = stores.map(({ id, open }) => {
+    const found = stores.map(({ id, open, ownBytes }) => {
       const store = open();
       this.#checkKinds(release, id, store);
       const read = store.read.bind(store);
-      const report = { machine, ...scanVersions(store.state, read), lastTerm: store.state.terms.at(-1)?.term };
+      const versions = scanVersions(store.state, read);
+      const objections = reviewStore(instance, machine, versions, () => {
+        const chunks = splitContent(store.readSnapshot()).machine;
+        return ownBytes ? withoutPrefix(chunks) : chunks;
+      });
+      const report = { machine, ...versions, objections, lastTerm: store.state.terms.at(-1)?.term };
       admission.opened(id, isOwn(release) ? report : undefined, voters.includes(id));
       return { id, open, restoredAt: report.state?.index ?? 0 };
     });

@@ -254,7 +254,7 @@ export class SimPeer {
   /** The store as it is now. Its copy has no faults, so a deploy is checked also against a peer that starts late. */
   copyStore(): StoppedStore {
     const disk = this.disk.copy();
-    return { id: this.id, open: () => this.#openStore(disk) };
+    return { id: this.id, open: () => this.#openStore(disk), ownBytes: this.#options.plan.ownBytes };
   }
 
   /** Writes a durable state back, as a clean stop does. If the disk fails, the next start replays these changes. */

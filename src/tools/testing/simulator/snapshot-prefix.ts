@@ -81,7 +81,8 @@ function* withPrefix(count: number, chunks: Iterable<Uint8Array>): Iterable<Uint
   yield* chunks;
 }
 
-function* withoutPrefix(chunks: Iterable<Uint8Array>): Iterable<Uint8Array> {
+/** The chunks that the wrapped machine has written. */
+export function* withoutPrefix(chunks: Iterable<Uint8Array>): Iterable<Uint8Array> {
   const remover = new PrefixRemover();
   for (const chunk of chunks) {
     const rest = remover.remove(chunk);

@@ -30,10 +30,17 @@ export async function loadChoice({ module, options, Class }: MachineChoice): Pro
   const { Machine, code } =
     Class === undefined
       ? await importWithCode(module, options, [], withVirtualDate)
-      : { Machine: Class, code: hashOfCode(sourceOfClass(Class), options) };
+      : { Machine: Class, code: hashOfCode(sourceWithListed(Class), options) };
   const name = Class === undefined ? module : `the class ${Class.name || "without a name"}`;
   const create = await factoryOf(Machine, name, options, []);
   return () => withCode(create(), code);
+}
+
+/** The classes in `static classes` are code of the machine too. */
+function sourceWithListed(Class: StateMachineClass & { readonly classes?: unknown }): string {
+  const entries: unknown[] = isObject(Class.classes) ? Object.values(Class.classes) : [];
+  const listed = entries.map((entry) => (isObject(entry) && "class" in entry ? entry.class : entry));
+  return [Class, ...listed].map((one) => sourceOfClass(one as object)).join("");
 }
 
 /** See `Deployed.isSameCode`. */

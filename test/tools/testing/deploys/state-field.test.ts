@@ -43,6 +43,10 @@ describe.each([
   });
 });
 
+test("a renamed key is refused, as at a real start", async () => {
+  expect(await failuresOf("state = { sum: 0 };", "cents")).toEqual(["the deploy starts"]);
+});
+
 test.each([
   ["a fee for new commands", "state = { total: 0 };", "version < 2 ? cents : cents - 1"],
   ["a migration whose unit old commands get too", SCALES, "version < 2 ? cents * 100 : cents"],

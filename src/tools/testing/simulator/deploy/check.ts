@@ -2,6 +2,7 @@ import { headlineOf } from "../../../../base/errors/thrown.ts";
 import type { Applied } from "../../../../machine/apply.ts";
 import { type Entry, runAt, watchSteps } from "../../../../machine/clock/command-clock.ts";
 import { type Declaration, declarationOf } from "../../../../machine/release/versions.ts";
+import { reviewSnapshot } from "../../../../machine/state-field/review.ts";
 import type { AnyStateMachine, StateMachine } from "../../../../machine/state-machine.ts";
 import type { Mismatch } from "../../difference.ts";
 import { KEEP_OUTCOME } from "../../replayed-outcome.ts";
@@ -12,6 +13,7 @@ import { checkRestores } from "../checks/restores.ts";
 import { compareImages, type StateImage } from "../checks/state-image.ts";
 import { Violation } from "../checks/violation.ts";
 import { checkInvariant } from "../checks/workload-check.ts";
+import { Pulse } from "../pulse.ts";
 import type { Workload } from "../workload.ts";
 import { refusalOn, refusedAfterStop } from "./admission.ts";
 import { type Handover, originOf } from "./handover.ts";
@@ -89,8 +91,12 @@ export function checkDeploy(deploy: Deploy, checksRestores: boolean): Handovers 
   watchSteps(() => {});
   const [from, to] = [declarationOf(old.createMachine()), declarationOf(next.createMachine())];
   const [last = NO_STATE, ...earlier] = oldStatesOf(old.createMachine(), commands);
-  const refusalFrom = ({ index }: OldState) =>
-    refusalOn({ machine: from, stateIndex: index, lastCommand: last.index }, to);
+  const refusalFrom = ({ index, chunks }: OldState) => {
+    const review = () =>
+      reviewSnapshot(next.createMachine(), () => chunks.map((chunk) => new Uint8Array(chunk)), from.version);
+    const objections = index > 0 && to.storesState ? Pulse.current.during("restore", index, review) : undefined;
+    return refusalOn({ machine: from, stateIndex: index, lastCommand: last.index, objections }, to);
+  };
   const refusal = refusalFrom(last);
   if (refusal !== undefined) throw refusedAfterStop(refusal);
 
