@@ -146,7 +146,10 @@ export interface SimpleStateMachine<Command = unknown, Result = unknown, Query =
    * after any `migrate`, a stored instance's class is not listed, or initializes a field that the instance lacks.
    */
   state: unknown;
-  /** Answers a query from the state without changing it. It must be synchronous. Without it, every query fails. */
+  /**
+   * Answers a query from the state without changing it. It must be synchronous. Without it, every query fails. Tests fail on
+   * a query that changes `state`; a peer undoes only some such changes.
+   */
   query?(query: Query): Answer;
   /**
    * Changes `state` after it was loaded from a snapshot of the lower version `from`, and has got its new keys. It must be
