@@ -37,7 +37,7 @@ const UNITS = {
 const REAL_CASES = [
   "tools/lab/elections.slow", // The lab's part 3A.
   "machine/contract-on-peers", // A state machine of one's own.
-  "machine/clock/sources", // Its clocks and random numbers, of which newer versions of Node.js have more.
+  "machine/sources", // Its clocks and random numbers, of which newer versions of Node.js have more.
   "cluster/kv/restart", // All peers are killed under load, and restarted.
   "tools/testing/timeline", // `spawnCluster`.
   "tools/testing/contract/simulated", // `simulateCluster`.
