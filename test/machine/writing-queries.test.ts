@@ -60,8 +60,10 @@ async function replicaOf(query: Query, tally = TALLY) {
       return query(this.state, this);
     }
   }
-  const create = await factoryOf(Shop as StateMachineClass, "shop", undefined, []);
-  const machine = create() as StoringMachine & { state: State };
+  const construct = await factoryOf(Shop as StateMachineClass, "shop", undefined, []);
+  let latest: StoringMachine & { state: State };
+  const create = () => (latest = construct() as typeof latest);
+  const machine = create();
   const warnings: string[] = [];
   const calls = { enter() {}, leave() {} };
   const replica = new Replica("p1", machine, calls, ({ message }) => warnings.push(message), undefined, create);
@@ -70,7 +72,7 @@ async function replicaOf(query: Query, tally = TALLY) {
     return threw?.message ?? valueOfResult(result);
   };
   const snapshot = () => Buffer.concat([...replica.freeze().pieces]).toString();
-  return { machine, warnings, ask, snapshot };
+  return { machine, warnings, ask, snapshot, stateNow: () => latest.state };
 }
 
 describe("a peer", () => {
@@ -91,12 +93,12 @@ describe("a peer", () => {
     ["state.bids[0]", ({ bids }) => bids.reverse() && JSON.parse("{")],
     ["state, which can no longer be stored (state.ada.run", ({ ada }) => Reflect.set(ada, "run", () => {})],
   ])("undoes a change of %s, and warns once", async (path, query) => {
-    const { machine, warnings, ask, snapshot } = await replicaOf(query);
+    const { stateNow, warnings, ask, snapshot } = await replicaOf(query);
     const before = snapshot();
     expect(ask()).toEqual(ask());
     expect(snapshot()).toBe(before);
     expect(warnings).toEqual([expect.stringContaining(`changed ${path}${path.includes("stored") ? ":" : ". This"}`)]);
-    const { ada, byName, scores, event } = machine.state;
+    const { ada, byName, scores, event } = stateNow();
     expect([byName.get("ada") === ada, scores.has(ada), event.by === ada]).toEqual([true, true, true]);
     expect([Object.isFrozen(event), Object.isFrozen(ada)]).toEqual([true, false]);
   });
@@ -153,7 +155,7 @@ describe("a peer", () => {
     const guard = new QueryGuard(expect.unreachable as () => void, () => now);
     const askFor = (ms: number) => {
       spent = 0;
-      for (const end = now + ms; now < end;) guard.run(machine, () => now++);
+      for (const end = now + ms; now < end;) guard.run(machine, () => now++, expect.unreachable as () => void);
       return spent / ms;
     };
     askFor(1_000);

@@ -10,8 +10,8 @@ import { replayedFrom, type StoredVersions } from "./version-check.ts";
  * 2. A deploy adds the key `count`, which each deposit increments.
  * 3. p1 fills in 0. p2 fills in 0, replays the deposits, and has 10.
  *
- * So all peers continue from one state; see one-state.ts. A start does not read the snapshots, so any other code counts
- * as a conversion. That costs at most the transfer of a state that is small.
+ * So all peers continue from one state; see one-state.ts. The decision does not look into the snapshots, so any other
+ * code counts as a conversion. That costs at most the transfer of a state that is small.
  */
 
 /** Whether a store's state may be converted now, or another peer may have converted a later one. */

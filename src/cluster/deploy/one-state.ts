@@ -89,6 +89,7 @@ function precedesAcceptance(store: StoredVersions, logs: readonly StoredVersions
   );
 }
 
-function indexOf({ state }: StoredVersions): number {
+/** The last entry of a store's state, or 0. */
+export function indexOf({ state }: Pick<StoredVersions, "state">): number {
   return state?.index ?? 0;
 }

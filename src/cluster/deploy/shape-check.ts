@@ -2,7 +2,7 @@ import { RaftError } from "../../base/errors/errors.ts";
 import { isHashOf } from "../../machine/release/code-hash.ts";
 import type { Declaration } from "../../machine/release/versions.ts";
 import { IN_DEVELOPMENT } from "./advice.ts";
-import { sourceOf } from "./one-state.ts";
+import { indexOf, sourceOf } from "./one-state.ts";
 import type { Release } from "./release.ts";
 import { replayedFrom, type StoredVersions } from "./version-check.ts";
 
@@ -26,10 +26,9 @@ export function checkShape(release: Release, stores: readonly StoredVersions[]):
   if (!isNewCode) return;
   // The source's own snapshot may be damaged.
   const objections = stores.find((store) => store.objections && indexOf(store) === indexOf(source))?.objections;
-  const problem = machine.unstoredState ?? (isNewVersion ? objections?.toMigration : undefined) ?? objections?.toShape;
-  if (problem === undefined) return;
-  const orDelete = problem === objections?.toShape ? `. ${IN_DEVELOPMENT}` : "";
-  throw new RaftError("ERR_MACHINE_MODULE", `${problem}${orDelete}. Nothing was changed`);
+  const ofCode = machine.unstoredState ?? (isNewVersion ? objections?.toMigration : undefined);
+  const problem = ofCode ?? (objections?.toShape && `${objections.toShape}. ${IN_DEVELOPMENT}`);
+  if (problem !== undefined) throw new RaftError("ERR_MACHINE_MODULE", `${problem}. Nothing was changed`);
 }
 
 /** Whether neither the source's state nor anything after it comes from the machine's code, and from its version. */
@@ -49,8 +48,4 @@ export function noveltyOf(machine: Declaration, source: History, stores: readonl
     isNewVersion: ofVersion.length === 0,
     isNewCode: !ofVersion.some(({ code }) => isHashOf(code, machine.code)),
   };
-}
-
-function indexOf({ state }: History): number {
-  return state?.index ?? 0;
 }

@@ -71,6 +71,19 @@ export function readInitializers(Class: Constructor): Map<string, Initializer> {
   return scanOf(Class).initializers();
 }
 
+const LOCKS = /^Object\.(freeze|seal|preventExtensions)$/;
+
+/** Undefined unless the initializer is an object literal that names the key. */
+export function initializerOfKey(initializer: Initializer, key: string): Initializer | undefined {
+  const { node } = initializer;
+  const literal = node.type === "CallExpression" && LOCKS.test(functionName(node.callee)) ? node.arguments[0] : node;
+  if (literal?.type !== "ObjectExpression") return undefined;
+  const property = literal.properties
+    .filter((one) => one.type === "Property")
+    .findLast((one) => keyOf(one.key, one.computed) === key);
+  return property && { ...initializer, node: property.value };
+}
+
 function scanOf(Class: Constructor): ConstructorScan {
   const scan = new ConstructorScan(Class.prototype);
   const chain: object[] = [];

@@ -2,7 +2,7 @@ import { equalBytes } from "../../base/bytes/bytes.ts";
 import { messageOf, unlessThrown } from "../../base/errors/thrown.ts";
 import type { SimpleStateMachine, StateMachine } from "../state-machine.ts";
 import { type ChangedPath, changedPath } from "./changed-path.ts";
-import { loadStoredState, type Maker, makerOf } from "./instances.ts";
+import { loadStoredState, makerOf } from "./instances.ts";
 import { storesState } from "./stores-state.ts";
 
 /** What to do about a query that changes the state. */
@@ -64,16 +64,9 @@ export class Checkpoint {
     return { what: `${isReordered ? "the order of " : ""}state${steps.join("")}`, within: `state${steps[0] ?? ""}` };
   }
 
-  /**
-   * Replaces the state with a copy of the old one, as a restore does, which every machine must bear.
-   * @returns false if a codec has failed. The state then stays as it is.
-   */
-  rollBack(): boolean {
-    const { Class } = makerOf(this.#machine) as Maker;
-    // The same code has written the snapshot, so no key is new.
-    const restored = unlessThrown(() => loadStoredState().read(this.#snapshot, Class, undefined));
-    if (restored !== undefined) this.#machine.state = restored.state;
-    return restored !== undefined;
+  /** The snapshot of that moment. */
+  get snapshot(): Uint8Array {
+    return this.#snapshot;
   }
 }
 

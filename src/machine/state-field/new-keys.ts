@@ -21,6 +21,19 @@ export const KINDS = {
   s: "a Set",
   d: "a Date",
   t: "a typed array",
+  A: "an Int8Array",
+  B: "a Uint8Array",
+  C: "a Uint8ClampedArray",
+  D: "an Int16Array",
+  E: "a Uint16Array",
+  F: "an Int32Array",
+  G: "a Uint32Array",
+  H: "a Float16Array",
+  I: "a Float32Array",
+  J: "a Float64Array",
+  K: "a BigInt64Array",
+  L: "a BigUint64Array",
+  p: "a primitive value",
   i: "an instance of a class",
   c: "an instance of a class",
 } as const;
@@ -31,6 +44,8 @@ export interface Outline {
   readonly keys: Keys;
   /** The {@link Kind} of the object at each position. */
   readonly kinds: string;
+  /** The {@link blankOf} of each key of a record whose value is null or undefined, and so says nothing about its kind. */
+  readonly blanks: readonly string[];
 }
 
 /** The outline of an initial state. */
@@ -42,7 +57,16 @@ export function outlineOf(initial: unknown, classes: Classes): Outline {
     const members = [...membersOf(holder)].filter(([, value]) => isRecord(holder) || isObject(value));
     return Object.fromEntries(members.map(([key, value]) => [key, positionOf(value)]));
   });
-  return { keys, kinds: Array.from(positions.keys(), (value) => kindOf(value, classes)).join("") };
+  const blanks = [...positions].flatMap(([holder, position]) =>
+    isRecord(holder)
+      ? Object.entries(holder).flatMap(([key, value]) => (value == null ? blankOf(position, key) : []))
+      : [],
+  );
+  return { keys, kinds: Array.from(positions.keys(), (value) => kindOf(value, classes)).join(""), blanks };
+}
+
+export function blankOf(position: number, key: string): string {
+  return `${position} ${key}`;
 }
 
 function kindOf(value: object, classes: Classes): Kind {
@@ -52,7 +76,9 @@ function kindOf(value: object, classes: Classes): Kind {
   if (types.isMap(value)) return "m";
   if (types.isSet(value)) return "s";
   if (types.isDate(value)) return "d";
-  return ArrayBuffer.isView(value) ? "t" : "i";
+  if (!ArrayBuffer.isView(value)) return "i";
+  const type = ` ${Reflect.get(value, Symbol.toStringTag)}`;
+  return (Object.keys(KINDS) as Kind[]).find((kind) => KINDS[kind].endsWith(type)) ?? "t";
 }
 
 /**

@@ -1,6 +1,8 @@
 import { types } from "node:util";
+import { unlessThrown } from "../../base/errors/thrown.ts";
 import { isObject } from "../../base/is-object.ts";
 import type { Classes } from "../../encoding/values/classes.ts";
+import { serializeExactly } from "../../encoding/values/exact-copy.ts";
 import { pathTo } from "../../encoding/values/refusal.ts";
 
 /*
@@ -17,25 +19,25 @@ export function watchOriginal(original: unknown, classes: Classes): (state: unkn
   return (state) => {
     let stored: ReadonlyMap<object, unknown> | undefined;
     for (const [part, before] of parts) {
-      const now = contentsOf(part);
+      const now = contentsOf(part, classes);
       if (now.length === before.length && now.every((value, at) => Object.is(value, before[at]))) continue;
       stored ??= partsOf(state, classes);
       if (stored.has(part)) continue;
       throw new Error(
         `state${pathTo(part, original)} has changed in the object that the constructor made, but this.state is a copy of ` +
           "that, so a snapshot would lose the change. A helper or a variable has kept the original: pass this.state at each " +
-          "call, as in `get ledger() { return ledgerOf(this.state); }`. The log is kept; start the fixed code once with " +
-          "checkReplay: false to replay it",
+          "call, as in `get ledger() { return ledgerOf(this.state); }`. If it is a shared constant, give the state a copy of " +
+          "its own. The log is kept; start the fixed code once with checkReplay: false to replay it",
       );
     }
   };
 }
 
-/** The objects that a value leads to, with their contents. An instance with a codec may have caches, and is left out. */
+/** The objects that a value leads to, with their contents. */
 function partsOf(root: unknown, classes: Classes): Map<object, readonly unknown[]> {
   const parts = new Map<object, readonly unknown[]>();
   const add = (value: unknown) => {
-    if (isObject(value) && classes.codecOf(value, false) === undefined) parts.getOrInsertComputed(value, contentsOf);
+    if (isObject(value)) parts.getOrInsertComputed(value, () => contentsOf(value, classes));
   };
   add(root);
   // The loop also visits the objects that it adds.
@@ -44,7 +46,12 @@ function partsOf(root: unknown, classes: Classes): Map<object, readonly unknown[
 }
 
 /** The keys and values that an object holds itself. */
-function contentsOf(part: object): readonly unknown[] {
+function contentsOf(part: object, classes: Classes): readonly unknown[] {
+  if (classes.codecOf(part, false) !== undefined) {
+    // Its fields may be caches. Only a codec that gives one text twice can show a change.
+    const [text, again] = [0, 1].map(() => unlessThrown(() => serializeExactly(part, classes)));
+    return text === again ? [text] : [];
+  }
   if (Array.isArray(part)) return part.slice();
   if (types.isMap(part)) return [...part.keys(), ...part.values()];
   if (types.isSet(part)) return [...part];

@@ -1,6 +1,7 @@
 import { pathStep } from "../../base/plain-data.ts";
+import { type Initializer, initializerOfKey } from "../../encoding/classes/constructed-fields.ts";
 import { describeRename } from "../../encoding/classes/renames.ts";
-import { entryStep, KINDS, type Kind, type Outline } from "./new-keys.ts";
+import { blankOf, entryStep, KINDS, type Kind, type Outline } from "./new-keys.ts";
 
 // Compares the initial states of two releases. Commands reorder an array, so its items are compared as one group. The
 // entries of a Map are data: only the values of a key that both have are compared.
@@ -13,6 +14,17 @@ interface Place {
   readonly depth: number;
   readonly before: readonly number[];
   readonly now: readonly number[];
+  /** The expression that makes the new object, if the source shows it. */
+  readonly initializer?: Initializer | undefined;
+}
+
+/** What a comparison needs to know of the new release. */
+interface NewRelease {
+  readonly version: number;
+  /** The lowest version whose `migrate` would run. */
+  readonly migrating: number;
+  /** Set if a gained key counts only where an object literal names it. It has the initializer of `state`. */
+  readonly literal: Pick<Place, "initializer"> | undefined;
 }
 
 /** By key, what the objects of one place have under it: a position, or null for a primitive. */
@@ -23,33 +35,31 @@ const CONVERSIONS: Partial<Record<`${Kind}${Kind}`, string>> = {
   rm: "new Map(Object.entries($))",
   ra: "Object.values($)",
   rs: "new Set(Object.keys($))",
-  am: "new Map($.map((item) => [item.id, item]))",
-  ar: "Object.fromEntries($.map((item) => [item.id, item]))",
+  am: "new Map($.map((item) => [yourKeyOf(item), item]))",
+  ar: "Object.fromEntries($.map((item) => [yourKeyOf(item), item]))",
   as: "new Set($)",
   mr: "Object.fromEntries($)",
   ma: "[...$.values()]",
   ms: "new Set($.keys())",
   sa: "[...$]",
-  ta: "[...$]",
 };
 
 /**
  * Describes the first change that the stored state would not follow: a renamed key, or another kind of object.
- * @param version that of the new release.
- * @param migrating the lowest version whose `migrate` would run.
  */
 export function findOutlineChange(
   old: Outline,
   fresh: Outline,
-  version: number,
-  migrating: number,
+  { version, migrating, literal }: NewRelease,
 ): string | undefined {
   if (old.keys.length === 0 || fresh.keys.length === 0) return undefined;
   const visited = new Set<number>();
-  const places: Place[] = [{ path: "this.state", loops: "", depth: 0, before: [0], now: [0] }];
+  const places: Place[] = [{ path: "this.state", loops: "", depth: 0, before: [0], now: [0], ...literal }];
+  const [oldBlanks, newBlanks] = [new Set(old.blanks), new Set(fresh.blanks)];
   // The loop also visits the places that it adds.
   for (const place of places) {
-    const { path, loops } = place;
+    const { path, loops, initializer } = place;
+    const initializerOf = (key: string) => initializer && initializerOfKey(initializer, key);
     if (place.now.every((position) => visited.has(position))) continue;
     for (const position of place.now) visited.add(position);
     const migration = (step: string) =>
@@ -62,15 +72,31 @@ export function findOutlineChange(
       if (oldOnes === undefined || kind === "c") continue;
       const [had, has] = [membersAt(old, oldOnes, kind), membersAt(fresh, newOnes, kind)];
       if (kind === "r") {
-        const [lost, gained] = [onlyIn(had, oldOnes.length, has), onlyIn(has, newOnes.length, had)];
+        const lost = onlyIn(had, oldOnes.length, has);
+        const gained = onlyIn(has, newOnes.length, had).filter((key) => !literal || initializerOf(key));
+        const isPlain = lost.length === 1 && gained.length === 1;
         const rename = describeRename({ owner: path, home: "the initial state", lost, gained, version }, (from, to) =>
-          migration(`${path}${pathStep(to)} = ${path}${pathStep(from)}; delete ${path}${pathStep(from)};`),
+          isPlain
+            ? migration(`${path}${pathStep(to)} = ${path}${pathStep(from)}; delete ${path}${pathStep(from)};`)
+            : `declare \`version = ${migrating}\`, and copy each stored value to its new key in \`migrate(from)\``,
         );
         if (rename !== undefined) return `${rename}, once there is a new snapshot`;
       }
       for (const [key, values] of has) {
         const inner = { before: objectsAmong(had.get(key) ?? []), now: objectsAmong(values) };
-        if (inner.before.length > 0 && inner.now.length > 0) places.push({ ...stepInto(place, kind, key), ...inner });
+        const step = stepInto(place, kind, key);
+        if (inner.before.length > 0 && inner.now.length > 0) {
+          places.push({ ...step, ...inner, initializer: initializerOf(key) });
+          continue;
+        }
+        if (kind !== "r" || !had.has(key)) continue;
+        const isBlank =
+          oldOnes.some((at) => oldBlanks.has(blankOf(at, key))) ||
+          newOnes.some((at) => newBlanks.has(blankOf(at, key)));
+        const change = isBlank
+          ? undefined
+          : describeConversion(step.path, kindsAt(old, inner.before), kindsAt(fresh, inner.now), migration);
+        if (change !== undefined) return change;
       }
     }
   }
@@ -79,6 +105,11 @@ export function findOutlineChange(
 
 function byKind({ kinds }: Outline, positions: readonly number[]): Map<Kind, number[]> {
   return Map.groupBy(new Set(positions), (position) => kinds[position] as Kind);
+}
+
+/** The kinds of the objects at these positions. Without any, the values are primitive. */
+function kindsAt(outline: Outline, positions: readonly number[]): Kind[] {
+  return positions.length === 0 ? ["p"] : [...byKind(outline, positions).keys()];
 }
 
 /** All items of an array have one key. */
@@ -117,8 +148,17 @@ function describeConversion(
   const [[from], [to]] = [before, now];
   const isKept = before.some((one) => now.some((other) => KINDS[one] === KINDS[other]));
   if (isKept || from === undefined || to === undefined) return undefined;
-  const value = (CONVERSIONS[`${from}${to}`] ?? "yourConversion($)").replace("$", () => path);
+  const value = conversionOf(from, to).replace("$", () => path);
   const entry = /^(.*)\.get\((.*)\)$/.exec(path);
   const step = entry === null ? `${path} = ${value};` : `${entry[1]}.set(${entry[2]}, ${value});`;
   return `${path} was ${KINDS[from]} in the initial state, and is now ${KINDS[to]}, but the stored value would stay what it is. Convert it: ${migration(step)}`;
+}
+
+/** An expression that converts `$`. It calls a function that the user has to write where no conversion is sure to fit. */
+function conversionOf(from: Kind, to: Kind): string {
+  const typedArrayOf = (kind: Kind) => /\w+\d+\w*Array$/.exec(KINDS[kind])?.[0];
+  const isList = from === "a" || typedArrayOf(from) !== undefined;
+  if (isList && typedArrayOf(to) !== undefined) return `${typedArrayOf(to)}.from($)`;
+  if (isList && to === "a") return "[...$]";
+  return CONVERSIONS[`${from}${to}`] ?? "yourConversion($)";
 }

@@ -17,6 +17,8 @@ const SAVED_MS = 2_000;
 /** This many checks after a start are not rationed, so that timing does not decide a test. */
 const FIRST_CHECKS = 100;
 
+type Undo = (snapshot: Uint8Array) => void;
+
 /**
  * Undoes what a query changes in a small field `state`, and warns once. Under load it checks only some queries, which
  * keeps the peers equal: an undo leaves the state that the other peers have. That would not hold for commands.
@@ -47,12 +49,15 @@ export class QueryGuard {
     this.#isLarge = bytes > MAX_BYTES;
   }
 
-  /** @param answer runs the query. It must not throw, and its result must share nothing with the state. */
-  run<Answer>(machine: StoringMachine, answer: () => Answer): Answer {
+  /**
+   * @param answer runs the query. It must not throw, and its result must share nothing with the state.
+   * @param undo continues from a snapshot. It throws, and changes nothing, if a codec fails.
+   */
+  run<Answer>(machine: StoringMachine, answer: () => Answer, undo: Undo): Answer {
     if (this.#isLarge || (this.#checks >= FIRST_CHECKS && this.#now() < this.#paidAt)) return answer();
     const before = this.#charged(() => this.#checkpointOf(machine));
     const answered = answer();
-    if (before !== undefined) this.#charged(() => this.#undoChange(before));
+    if (before !== undefined) this.#charged(() => this.#undoChange(before, undo));
     this.#checks++;
     return answered;
   }
@@ -65,10 +70,15 @@ export class QueryGuard {
     return checkpoint;
   }
 
-  #undoChange(before: Checkpoint): void {
+  #undoChange(before: Checkpoint, undo: Undo): void {
     if (!before.hasChanged()) return;
     const change = this.#hasWarned ? undefined : before.describeChange();
-    const isUndone = before.rollBack();
+    let isUndone = true;
+    try {
+      undo(before.snapshot);
+    } catch {
+      isUndone = false;
+    }
     if (change === undefined) return;
     this.#hasWarned = true;
     const effect = isUndone

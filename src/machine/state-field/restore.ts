@@ -1,3 +1,4 @@
+import { equalBytes } from "../../base/bytes/bytes.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { constructMachine, hasReadClockOrRandom, migrationEntry, runAt } from "../clock/command-clock.ts";
 import { refuseUnfinished } from "../contract/promises.ts";
@@ -16,6 +17,8 @@ import { storesState } from "./stores-state.ts";
 interface Restorable {
   restore(chunks: Iterable<Uint8Array>, version?: number): void;
 }
+
+const triedRestores = new WeakMap<object, { readonly snapshot: Uint8Array; readonly state: unknown }>();
 
 const KEEP_RESTORE =
   "the state machine's own snapshot() has written its stored state, and it has no restore() to read that. Keep restore(), " +
@@ -36,8 +39,23 @@ export function restoreMachine(machine: Restorable, chunks: Iterable<Uint8Array>
     restoreSnapshot({ restore: (parts) => machine.restore(parts, version) }, chunks);
     return;
   }
-  const from = restoreUnmigrated(machine, maker, chunks)?.header.version ?? version;
+  const tried = triedRestores.get(machine);
+  triedRestores.delete(machine);
+  const snapshot = tried && Buffer.concat([...chunks]);
+  if (snapshot && equalBytes(snapshot, tried.snapshot)) {
+    (machine as Partial<SimpleStateMachine>).state = tried.state;
+    return;
+  }
+  const from = restoreUnmigrated(machine, maker, snapshot ? [snapshot] : chunks)?.header.version ?? version;
   if (from !== undefined && storesState(machine)) migrate(machine, versionNumber(from));
+}
+
+/**
+ * Lets the machine's next restore adopt the result of a trial, if it has the same snapshot. `migrate` must run once: it may
+ * change a constant of its module that becomes a part of the state.
+ */
+export function keepTrial(machine: object, snapshot: Uint8Array, state: unknown): void {
+  triedRestores.set(machine, { snapshot, state });
 }
 
 /**
@@ -75,6 +93,7 @@ function restoreField(machine: object, { Class, create }: Maker, bytes: Buffer):
   const { state: initial } = (restoresGradually(machine) ? create() : machine) as SimpleStateMachine;
   const read = loadStoredState().read(bytes, Class, initial);
   (machine as SimpleStateMachine).state = read.state;
+  loadStoredState().inherit(machine as SimpleStateMachine, read);
   return read;
 }
 

@@ -1,10 +1,11 @@
-import { unlessThrown } from "../../base/errors/thrown.ts";
+import { messageOf, unlessThrown } from "../../base/errors/thrown.ts";
 import { isObject } from "../../base/is-object.ts";
 import { hashOfOptions } from "../release/code-hash.ts";
 import { versionNumber } from "../release/version-number.ts";
 import type { AnyStateMachine, SimpleStateMachine, StateMachine } from "../state-machine.ts";
 import { loadStoredState, type Maker, makerOf } from "./instances.ts";
-import { type Migration, migrate, restoreUnmigrated } from "./restore.ts";
+import { keepTrial, type Migration, migrate, restoreUnmigrated } from "./restore.ts";
+import type { ReadState } from "./stored-state.ts";
 import { storesState } from "./stores-state.ts";
 
 // A trial of `restoreMachine`, which finds what a new release would do wrong with the stored state. `restoreMachine` itself
@@ -19,7 +20,7 @@ export interface Objections {
 }
 
 const USES_CLOCK =
-  "migrate() reads the clock or draws a random number. Each peer runs it when it loads the snapshot, so there is no " +
+  "migrate() reads the clock or draws a random number, perhaps within a library or a constructor. Each peer runs it when it loads the snapshot, so there is no " +
   'time or secret that all would agree on. Write a fixed date, such as `Date.parse("2030-01-31")`, or do that step in a command';
 const RETURNS_STATE =
   "migrate() returns an object, which would be ignored. Assign the new state, as in `this.state = { ...this.state, total: 0 }`, " +
@@ -48,23 +49,33 @@ function review(
   chunks: Iterable<Uint8Array>,
   version: number,
 ): Objections {
-  const { copyOf, findMisfit, findMisreading } = loadStoredState();
+  const { copyOf, findMisreading } = loadStoredState();
   const { Class, options } = maker;
   const initial = machine.state;
   try {
     // The restored state takes parts of this one.
     machine.state = copyOf(initial, Class);
-    const read = restoreUnmigrated(machine, maker, chunks);
+    const snapshot = Buffer.concat([...chunks]);
+    const read = restoreUnmigrated(machine, maker, [snapshot]);
     const migration = migrate(machine, versionNumber(read?.header.version ?? version));
     const { state } = machine;
+    keepTrial(machine, snapshot, state);
     machine.state = initial;
     const misreading = read && findMisreading(read, machine, Class, hashOfOptions(options));
     return {
       toMigration: migration && findMistake(migration, state),
-      toShape: misreading ?? unlessThrown(() => findMisfit(state, Class)),
+      toShape: misreading ?? misfitOf(state, Class, read),
     };
   } finally {
     machine.state = initial;
+  }
+}
+
+function misfitOf(state: unknown, Class: object, read: ReadState | undefined): string | undefined {
+  try {
+    return loadStoredState().findMisfit(state, Class, read);
+  } catch (error) {
+    return `the state could not be stored again: ${messageOf(error)}`;
   }
 }
 

@@ -1,5 +1,7 @@
+import { readInitializers } from "../../encoding/classes/constructed-fields.ts";
 import { readFields } from "../../encoding/classes/declared-fields.ts";
-import { readClasses } from "../../encoding/classes/listed-classes.ts";
+import type { Constructor } from "../../encoding/classes/hidden-state.ts";
+import { type ListedClass, type Listing, readClasses } from "../../encoding/classes/listed-classes.ts";
 import { mismatchOf } from "../../encoding/classes/misfits.ts";
 import { parseClasses } from "../../encoding/classes/static-classes.ts";
 import { Classes } from "../../encoding/values/classes.ts";
@@ -31,17 +33,30 @@ interface Header {
   readonly shape?: {
     /** See `Outline.kinds`. */
     readonly kinds: string;
+    /** See `Outline.blanks`. */
+    readonly blanks: readonly string[];
+    /** By stored name, what each listed class without a codec asks of its instances. */
+    readonly classes: Readonly<Record<string, Demands>>;
     /** The `hashOfOptions` of the machine. */
     readonly options: string;
-    /** Whether it had `migrate`. */
+    /** Whether it had `migrate`, or an earlier release of its version had, to which a rollback may return. */
     readonly migrates: boolean;
   };
+}
+
+/** The fields that an instance must have, and the names of the members, which no field may hide. */
+interface Demands {
+  readonly required: readonly string[];
+  readonly members: readonly string[];
 }
 
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /^Cannot (add|define|delete|assign to read only) property/;
 
 const classesByMachine = new WeakMap<object, Classes>();
+const listingsByMachine = new WeakMap<object, Listing>();
+/** The instances that have restored a snapshot whose header says `migrates`, and has their version. */
+const inheritsMigrate = new WeakSet<object>();
 
 /**
  * Gives a new instance its own copy of `state`, a `snapshot`, and a `query` if it has none. Freezes its other fields.
@@ -53,16 +68,20 @@ export function adopt(machine: SimpleStateMachine, Class: object, options: strin
   const original = machine.state;
   machine.state = copyOf(original, Class);
   const checkOriginal = watchOriginal(original, classes);
-  const { keys, kinds } = outlineOf(machine.state, classes);
-  const shape = { kinds, options, migrates: typeof machine.migrate === "function" };
-  const header: Header = { version: versionNumber(machine.version), keys, shape };
-  const head = Buffer.concat([SIGNATURE, Buffer.from(`${JSON.stringify(header)}\n`)]);
+  const { keys, kinds, blanks } = outlineOf(machine.state, classes);
+  const heads = new Map<boolean, Buffer>();
+  const headOf = (migrates: boolean) => {
+    const shape = { kinds, blanks, classes: demandsOf(Class), options, migrates };
+    const header: Header = { version: versionNumber(machine.version), keys, shape };
+    return Buffer.concat([SIGNATURE, Buffer.from(`${JSON.stringify(header)}\n`)]);
+  };
   const { apply, query = refuseQuery } = machine;
   const methods = {
     [STORES_STATE]: true,
     snapshot() {
       checkOriginal(machine.state);
-      return [head, Buffer.from(textOf(machine.state, classes))];
+      const migrates = typeof machine.migrate === "function" || inheritsMigrate.has(machine);
+      return [heads.getOrInsertComputed(migrates, headOf), Buffer.from(textOf(machine.state, classes))];
     },
     // A `restore` that is kept for old snapshots needs a new instance, and `migrate` must follow it.
     beginRestore: undefined,
@@ -101,6 +120,11 @@ export function read(snapshot: Buffer, Class: object, initial: unknown): ReadSta
   return { state, header, keyOfItem };
 }
 
+/** Carries the facts that outlast a release from a snapshot that the machine has restored into its own. */
+export function inherit(machine: SimpleStateMachine, { header }: ReadState): void {
+  if (header.shape?.migrates && header.version === versionNumber(machine.version)) inheritsMigrate.add(machine);
+}
+
 /**
  * Describes how a release's declarations would misread a snapshot, with advice. Undefined if they would not.
  * @param machine a new instance of the release.
@@ -129,21 +153,26 @@ export function findMisreading(
       `Declare \`version = ${from + 1}\`. If the method is meant for something else, give it another name`
     );
   }
-  // Any key may follow from the options, and the old ones are not stored.
-  if (shape.options !== options) return undefined;
   const fresh = outlineOf(machine.state, classesOf(Class));
-  return findOutlineChange({ keys, kinds: shape.kinds }, fresh, version, Math.max(version, from + 1));
+  // A key may follow from the options, unless an object literal names it.
+  const literal =
+    shape.options === options ? undefined : { initializer: readInitializers(Class as Constructor).get("state") };
+  return findOutlineChange({ ...shape, keys }, fresh, { version, migrating: Math.max(version, from + 1), literal });
 }
 
 /**
- * Describes the first instance in a state that its class would misread, or that has none, with advice.
+ * Describes the first instance in a state that has no class, or that lacks what its class has gained, with advice.
+ * @param read the snapshot from which the state comes. Undefined if the machine's own `snapshot` has written that.
  * @throws TypeError if the state cannot be stored.
  */
-export function findMisfit(state: unknown, Class: object): string | undefined {
+export function findMisfit(state: unknown, Class: object, read: ReadState | undefined): string | undefined {
   const classes = classesOf(Class);
   if (classes.size === 0) return undefined;
-  const { classes: declared = {}, prototype } = Class as { readonly classes?: unknown; readonly prototype: object };
-  const known = { ...readClasses(declared, refuseClasses), fields: readFields(prototype) };
+  const before = read?.header.shape?.classes;
+  const listing = listingOf(Class);
+  const gains = before === undefined ? [] : listing.listed.values().map((now) => gainsOf(now, before[now.name]));
+  const listed = new Map(Array.from(gains, (one) => [one.name, one]));
+  const known = { ...listing, listed, fields: readFields((Class as Constructor).prototype) };
   let found: string | undefined;
   classes.onEncoded = (instance) => {
     const unusable = classes.whyUnusable(instance);
@@ -155,6 +184,21 @@ export function findMisfit(state: unknown, Class: object): string | undefined {
     classes.onEncoded = undefined;
   }
   return found;
+}
+
+/** A class with only the demands that are new. A machine has stored its instances whatever they lacked before. */
+function gainsOf({ name, fields, required }: ListedClass, before: Demands | undefined): ListedClass {
+  const members = new Map(fields.members.entries().filter(([member]) => !before?.members.includes(member)));
+  return { name, fields: { ...fields, members }, required: required.filter((one) => !before?.required.includes(one)) };
+}
+
+function demandsOf(Class: object): Record<string, Demands> {
+  const demands = ({ required, fields }: ListedClass) => ({ required, members: [...fields.members.keys()] });
+  return Object.fromEntries(Array.from(listingOf(Class).listed, ([name, listed]) => [name, demands(listed)]));
+}
+
+function listingOf(Class: { readonly classes?: unknown }): Listing {
+  return listingsByMachine.getOrInsertComputed(Class, () => readClasses(Class.classes ?? {}, refuseClasses));
 }
 
 /** The state in such a snapshot, for comparisons. Instances have their fields, but not their classes. */

@@ -60,6 +60,18 @@ describe("an edit", () => {
     expect(await cluster.query("s")).toEqual({ a: 3, b: 0 });
   });
 
+  test("that deletes an old migrate can be rolled back", async () => {
+    const members = "version = 1; state = { a: 0 };";
+    const [one, two] = [machineOf(members, "migrate() {}"), machineOf(members)];
+    await using first = await simulateCluster({ machine: one, peers: 1 });
+    let cluster = first;
+    for (const machine of [two, one]) {
+      await cluster.propose("s.a++");
+      cluster = await cluster.redeploy(machine);
+    }
+    expect(await cluster.query("s.a")).toBe(2);
+  });
+
   test("is not judged by the older snapshot of a peer", async () => {
     await using first = await simulateCluster({ machine: machineOf("state = { a: 0 };") });
     await first.propose("s.a = 5");
@@ -150,6 +162,39 @@ describe("on threads", () => {
     await expect(project.start()).rejects.toMatchObject(refusalWith("has lost sum and gained revenue"));
     project.write({ "shop.mjs": shop(0) });
     expect(await project.deposit()).toBe(300);
+  });
+
+  test("migrate runs once, so it may add to a constant of its module", async () => {
+    const project = projectOf({ "shop.mjs": shop(0) });
+    await project.deposit();
+    const migrate = "version = 1; migrate() { BASE.sum += this.state.sum; this.state = { ...BASE }; }";
+    project.write({ "shop.mjs": shop(0, "const BASE = { sum: 0 };", migrate) });
+    expect(await project.deposit()).toBe(200);
+  });
+
+  test("the undo of a query leaves no index that points into the former state", async () => {
+    const source = `const indexes = new WeakMap();
+      export default class Shop {
+        state = { account: { sum: 0 } };
+        apply(amount) { indexes.getOrInsert(this, this.state.account).sum += amount; }
+        query() { return (this.state.cached = this.state.account.sum); }
+      }`;
+    const supervisor = await projectOf({ "shop.mjs": source }).start();
+    for (const sum of [100, 200]) {
+      await supervisor.propose(100);
+      expect(await supervisor.query(null)).toBe(sum);
+    }
+  });
+
+  test("no snapshot is taken while a helper changes the original of an instance with a codec", async () => {
+    const source = `export default class Shop {
+      static classes = [{ class: URL, encode: String, decode: (text) => new URL(text) }];
+      constructor() { const url = new URL("http://shop/"); this.state = { url }; this.move = (to) => void (url.pathname = to); }
+      apply(to) { this.move(to); }
+    }`;
+    const supervisor = await projectOf({ "shop.mjs": source }).start();
+    await supervisor.propose("/cart");
+    await expect(supervisor.snapshot()).rejects.toThrow("state.url has changed");
   });
 
   test("a durable machine with a field `state` is refused", async () => {

@@ -1,9 +1,8 @@
 import type { AnyNode } from "acorn";
 import { isObject } from "../../../base/is-object.ts";
-import { type Initializer, readInitializers } from "../../../encoding/classes/constructed-fields.ts";
-import { keyOf } from "../../../encoding/classes/declared-fields.ts";
+import { type Initializer, initializerOfKey, readInitializers } from "../../../encoding/classes/constructed-fields.ts";
 import type { Constructor } from "../../../encoding/classes/hidden-state.ts";
-import { childrenOf, functionName, nameOf } from "../../../encoding/classes/syntax.ts";
+import { childrenOf, nameOf } from "../../../encoding/classes/syntax.ts";
 
 /** The plain objects in the initial values, by a path such as `stats.day`. */
 export type InitialRecords = ReadonlyMap<string, InitialRecord>;
@@ -25,7 +24,6 @@ interface InitialKey {
 const NAME = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u;
 /** The most keys in a record, and the most records. A larger value is data too, or has a cycle. */
 const LIMIT = 64;
-const LOCKS = /^Object\.(freeze|seal|preventExtensions)$/;
 
 /** The records that a sample has in its fields, or in other records. Keys without a value do not count. */
 export function initialRecordsOf(Class: Constructor, sample: object = {}): InitialRecords {
@@ -46,17 +44,6 @@ export function initialRecordsOf(Class: Constructor, sample: object = {}): Initi
     records.set(path, { keys, isExtensible: Object.isExtensible(record) });
   }
   return records;
-}
-
-/** Undefined unless the initializer is an object literal that names the key. */
-function initializerOfKey(initializer: Initializer, key: string): Initializer | undefined {
-  const { node } = initializer;
-  const literal = node.type === "CallExpression" && LOCKS.test(functionName(node.callee)) ? node.arguments[0] : node;
-  if (literal?.type !== "ObjectExpression") return undefined;
-  const property = literal.properties
-    .filter((one) => one.type === "Property")
-    .findLast((one) => keyOf(one.key, one.computed) === key);
-  return property && { ...initializer, node: property.value };
 }
 
 function codeOf({ node, source, locals, isFinal }: Initializer): string | undefined {

@@ -7,6 +7,8 @@ export interface LackingKey {
   readonly key: string;
   /** The keys that the record has lost meanwhile. */
   readonly lost: readonly string[];
+  /** Whether the object still has one of those, whose value may belong to this key. */
+  readonly hasLostKey: boolean;
   /** The only lost key, if this is the only gained one, and the object still has the value. */
   readonly renamedFrom: string | undefined;
 }
@@ -39,8 +41,12 @@ export function addedKeysMessage(
 }
 
 /** Without the code of the value it is a comment, so the class is refused until the user has written that. */
-function statementOf({ path, key, renamedFrom }: LackingKey, { keys, isExtensible }: InitialRecord): string {
+function statementOf(
+  { path, key, hasLostKey, renamedFrom }: LackingKey,
+  { keys, isExtensible }: InitialRecord,
+): string {
   const record = `this.${path}`;
+  if (hasLostKey && renamedFrom === undefined) return `/* set ${record}.${key} to its stored value, if it has one */`;
   const value = renamedFrom === undefined ? keys.get(key)?.code : `${record}.${renamedFrom}`;
   if (value === undefined) return `/* set ${record}.${key} as the constructor does */`;
   const assignment = isExtensible ? `${record}.${key} ??= ${value}` : `${record} = { ${key}: ${value}, ...${record} }`;

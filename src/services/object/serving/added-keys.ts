@@ -16,7 +16,7 @@ import { withMigrations } from "./trial-migration.ts";
  */
 
 /** A key that a record has gained since an earlier class. */
-interface NewKey extends Omit<LackingKey, "renamedFrom"> {
+interface NewKey extends Omit<LackingKey, "hasLostKey" | "renamedFrom"> {
   /** The keys that the record had in that class. */
   readonly former: readonly string[];
   /** Whether the record has gained no other key. */
@@ -111,15 +111,21 @@ function newKeysOf({ records }: Description, earlier: Traits | undefined): NewKe
   });
 }
 
-/** A record without the former keys has another shape on purpose, unless `migrate` has removed those that the class has lost. */
+/** A record that has the former keys neither before nor after `migrate` has another shape on purpose. */
 function lackingKeyOf(stored: object, migrated: object, newKey: NewKey): LackingKey | undefined {
   const { path, key, former, lost, isOnly } = newKey;
   const [before, after] = [stored, migrated].map((fields) =>
     path.split(".").reduce<unknown>((value, step) => Reflect.get(Object(value), step), fields),
   );
   const has = (record: unknown, one: string) => isObject(record) && Object.hasOwn(record, one);
-  const isExpected = (one: string) => has(after, one) || (lost.includes(one) && has(before, one));
+  const isExpected = (one: string) => has(after, one) || has(before, one);
   if (!isObject(after) || has(after, key) || !former.every(isExpected)) return undefined;
-  const renamedFrom = isOnly && lost.length === 1 ? lost.find((one) => has(after, one)) : undefined;
-  return { path, key, lost, renamedFrom };
+  const left = lost.find((one) => has(after, one));
+  return {
+    path,
+    key,
+    lost,
+    hasLostKey: left !== undefined,
+    renamedFrom: isOnly && lost.length === 1 ? left : undefined,
+  };
 }

@@ -129,7 +129,10 @@ describe("a key that is added to a record", () => {
     const raised = (step: string) => `static version = 1; stats = { hits: 0, likes: 0 }; migrate() { ${step} }`;
     const rename = "this.stats = { hits: this.stats.views };";
     const { logBytes } = cluster;
-    await expect(deploy(raised(""))).rejects.toMatchObject(refusal(/gained stats\.hits, stats\.likes and.*from < 1/));
+    await expect(deploy(raised(""))).rejects.toMatchObject(
+      refusal(/gained stats\.hits, stats\.likes and.*from < 1.*hits to its stored value/),
+    );
+    await expect(deploy(raised("this.stats = { likes: 1 };"))).rejects.toMatchObject(refusal(/gained stats\.hits and/));
     await expect(deploy(raised(rename))).rejects.toMatchObject(refusal(/gained stats\.likes and.*likes \?\?= 0;/));
     expect(cluster.logBytes).toBe(logBytes);
     expect(await (await deploy("stats = { views: 0 };")).edit()).toBe(2);
