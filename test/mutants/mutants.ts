@@ -294,17 +294,17 @@ const SNAPSHOTS: readonly Mutant[] = [
     "const term = raft.log.termAt(index);",
     "const term = raft.log.termAt(Math.min(raft.log.lastIndex, index + 1));",
   ]),
-  mutant("actors/peer/own-snapshots.ts", "saved state: the log is compacted beyond it", [
-    "const { index, time } = replica.lastWrittenBack;",
-    "const { lastApplied: index, lastTime: time } = replica;",
+  mutant("actors/peer/durable-snapshots.ts", "saved state: the log is compacted beyond it", [
+    "const state = replica.lastWrittenBack;",
+    "const state = replica.applied;",
   ]),
   mutant("actors/peer/outgoing-state.ts", "saved state: each page is sent from a transaction of its own", [
     "new StateChunks(table, this.#chunkBytes)",
     "new StateChunks({ page: (range) => this.#table.freeze().page(range) }, this.#chunkBytes)",
   ]),
-  mutant("actors/peer/own-snapshots.ts", "saved state: it is sent under the index of an earlier snapshot", [
-    "if (index > (raft.snapshot?.index ?? 0)) {",
-    "if (isWanted) return outgoing.pin(raft.snapshot?.index ?? 0, now); if (index > (raft.snapshot?.index ?? 0)) {",
+  mutant("actors/peer/durable-snapshots.ts", "saved state: it is sent under the index of an earlier snapshot", [
+    "outgoing.end();",
+    'outgoing.end(); if (reason === "awaited") return outgoing.pin(raft.snapshot?.index ?? 0, now);',
   ]),
   mutant("machine/durable-content.ts", "saved state: it is sent without the sessions", [
     "Array.from(recordsUnder(onDisk, SESSION), ({ value }) => value);",

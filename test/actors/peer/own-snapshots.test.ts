@@ -1,6 +1,14 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { nextSnapshot } from "../../../src/actors/peer/own-snapshots.ts";
+import {
+  type LogFacts,
+  nextSnapshot,
+  type ReasonToSnapshot,
+  type ReasonToWait,
+  reasonToSnapshot,
+  reasonToWait,
+  type WaitFacts,
+} from "../../../src/actors/peer/snapshot-reasons.ts";
 
 describe("nextSnapshot", () => {
   it("spreads the peers' snapshots evenly over the entries between two snapshots of one peer", () => {
@@ -30,5 +38,53 @@ describe("nextSnapshot", () => {
         expect(next % every).toBe(Math.floor((position * every) / peers));
       }),
     );
+  });
+});
+
+describe("the reasons", () => {
+  const QUIET: LogFacts = {
+    ...{ every: 100, isSpaced: false, position: 0, members: 3, last: 0, index: 10 },
+    ...{ steps: 10, bytes: 0, storedBytes: 0, isNeeded: false, durable: undefined },
+  };
+  const DURABLE = { hasOutdatedBase: false, isLogUnneeded: false };
+  const FREE: WaitFacts = {
+    ...{ isReplayUnchecked: false, isInProgress: false, isReceiving: false, isCatchingUp: false, isSending: false },
+    ...{ hasLeader: true, stateBytes: 0, log: QUIET },
+  };
+
+  it.each<[Partial<LogFacts>, ReasonToSnapshot | undefined]>([
+    [{}, undefined],
+    [{ isNeeded: true, every: 0 }, "needed"],
+    [{ isNeeded: true, last: 10 }, undefined],
+    [{ durable: DURABLE, storedBytes: 1 }, "second-copy"],
+    [{ durable: { ...DURABLE, hasOutdatedBase: true } }, "outdated-base"],
+    [{ index: 100 }, "entries"],
+    [{ index: 100, every: 0 }, undefined],
+    [{ index: 100, isSpaced: true, storedBytes: 1 }, undefined],
+    [{ steps: 100 }, "steps"],
+    [{ bytes: 64 << 20 }, "bytes"],
+    [{ bytes: 4 << 20, durable: DURABLE }, undefined],
+    [{ bytes: 4 << 20, durable: { ...DURABLE, isLogUnneeded: true } }, "unneeded-log"],
+  ])("to take a snapshot: %j gives %s", (facts, reason) => {
+    const given = { isAwaited: false, isRequested: false, isIdle: false, log: { ...QUIET, ...facts } };
+    expect(reasonToSnapshot(given)).toBe(reason);
+    expect(reasonToSnapshot({ ...given, isIdle: true })).toBe(reason ?? "idle");
+    expect(reasonToSnapshot({ ...given, isRequested: true })).toBe("requested");
+  });
+
+  it.each<[ReasonToSnapshot, Partial<WaitFacts>, ReasonToWait | undefined]>([
+    ["entries", {}, undefined],
+    ["awaited", { isReplayUnchecked: true }, "unchecked-replay"],
+    ["awaited", { isSending: true, isCatchingUp: true }, undefined],
+    ["requested", { isInProgress: true }, "in-progress"],
+    ["requested", { isReceiving: true }, "receiving"],
+    ["entries", { isCatchingUp: true }, "catch-up"],
+    ["requested", { isCatchingUp: true }, undefined],
+    ["requested", { isSending: true }, "sending"],
+    ["entries", { isSending: true, log: { ...QUIET, index: 1_000 } }, undefined],
+    ["idle", { hasLeader: false }, "no-leader"],
+    ["entries", { hasLeader: false }, undefined],
+  ])("to wait: %s with %j gives %s", (reason, facts, wait) => {
+    expect(reasonToWait(reason, { ...FREE, ...facts })).toBe(wait);
   });
 });

@@ -1,7 +1,7 @@
 import { nameOf, type Subject } from "./subject.ts";
 import { expectThat } from "./violation.ts";
 
-/** The factor by which a peer may exceed `snapshotEvery` while it is sending a snapshot (see own-snapshots.ts). */
+/** The factor by which a peer may exceed `snapshotEvery` while it is sending a snapshot (see snapshot-reasons.ts). */
 const MAX_POSTPONED = 10;
 /** How many entries a peer may apply while it takes a snapshot of many chunks. */
 const SLACK_ENTRIES = 2_000;
