@@ -88,6 +88,7 @@ function createPeer({ restarts = false, leads = false, verify = () => tick() }) 
     network: { down() {} },
     watermarks: { load() {}, of() {} },
     data: () => ({ pauses }),
+    preloads: { areRun: false },
   } as never);
   const stops = new PeerStops({ leader: leads ? "p1" : undefined, handOver: () => tick() }, () => peer);
   const call = (name: Call) =>
