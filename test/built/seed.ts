@@ -17,3 +17,8 @@ export function seeds(count: number, first = 1, env = process.env): number[] {
 export function soakSeed(env = process.env): number {
   return chosenSeeds(env).first ?? 1;
 }
+
+/** Whether this is a turn of the soak, or was given a seed as one. Such a run has time for every case. */
+export function isSoak(env = process.env): boolean {
+  return chosenSeeds(env).first !== undefined;
+}

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
+import { isSoak } from "../built/seed.ts";
 
 /** The folder with what earlier versions have written. */
 const DATA = fileURLToPath(new URL("data", import.meta.url));
@@ -13,16 +14,23 @@ export const EXAMPLES = join(DATA, "examples.tar.br");
 /** The commits of the versions whose data `make.ts` has recorded. */
 const VERSIONS = readdirSync(DATA).filter((name) => /^[0-9a-f]{7}$/.test(name));
 
+const [OLDEST, LAST_RELEASE] = ["4c49051", "c759841"];
+
+/** Only the soak opens the builds that were recorded in full between those two. */
+function toOpen(versions: string[]): string[] {
+  if (isSoak() || !versions.includes(LAST_RELEASE)) return versions;
+  return versions.filter((version) => [OLDEST, LAST_RELEASE].includes(version) || !VERSIONS.includes(version));
+}
+
 /** The versions whose folder has this file. */
 export function versionsWith(file: string): string[] {
-  return VERSIONS.filter((version) => existsSync(join(folderOf(version), file)));
+  return toOpen(VERSIONS.filter((version) => existsSync(join(folderOf(version), file))));
 }
 
 /** The versions that have made an archive of this name with `make-states.ts`. */
 export function versionsOf(name: string): string[] {
-  return readdirSync(DATA).flatMap((file) =>
-    file.startsWith(`${name}.`) && file.endsWith(".tar.br") ? (file.split(".")[1] ?? []) : [],
-  );
+  const archives = readdirSync(DATA).filter((file) => file.startsWith(`${name}.`) && file.endsWith(".tar.br"));
+  return toOpen(archives.flatMap((file) => file.split(".")[1] ?? []));
 }
 
 /** The folder with the files of a version. */

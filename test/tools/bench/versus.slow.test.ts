@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BENCHES } from "../../../src/tools/bench/benches.ts";
+import { isSoak } from "../../built/seed.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 import { folder, LONG_MS, run } from "./run-benches.ts";
 
@@ -35,6 +36,7 @@ describe("a comparison with others", { timeout: LONG_MS }, () => {
   const SHORT = { seconds: "0.2", "warm-up": "0.2", outstanding: "4" };
 
   test.for(Object.entries(RIVALS))("runs the same loop with %s", async ([rivals, [name, ...paths]], { skip }) => {
+    skip(!isSoak(), "only the soak builds the rivals");
     skip(!isInstalled(...paths), `${rivals} is not installed`);
     // The library for C has no reads.
     const operations = rivals === "c-raft" ? ["put"] : ["put", "read"];
@@ -59,6 +61,7 @@ describe("a comparison with others", { timeout: LONG_MS }, () => {
 
   test("leaves out a rival that has no such operation, and says so", async ({ skip }) => {
     const [, ...paths] = RIVALS["c-raft"];
+    skip(!isSoak(), "only the soak builds the rivals");
     skip(!isInstalled(...paths), "c-raft is not installed");
     const { document } = await run(versus, { ...SHORT, operations: "read", rivals: "c-raft" });
     expect(document.skipped.map(({ reason }) => reason.replace(/ [\d.]+/, ""))).toEqual([
