@@ -45,7 +45,8 @@ describe("parseOptions", () => {
       repair: true,
       logger: undefined,
     };
-    const derived = { defersVerification: true, maxElectionBackoff: 5, spacesSnapshots: true };
+    const checks = { code: true, names: true, results: false };
+    const derived = { checks, defersVerification: true, maxElectionBackoff: 5, spacesSnapshots: true };
     expect(parseOptions()).toStrictEqual({ ...defaults, ...derived });
     const names = Object.keys(defaults).map((name) => (name === "cacheBytes" ? "logCacheBytes" : name));
     const unset = Object.fromEntries(
