@@ -304,7 +304,7 @@ const SNAPSHOTS: readonly Mutant[] = [
   ]),
   mutant("actors/peer/durable-snapshots.ts", "saved state: it is sent under the index of an earlier snapshot", [
     "outgoing.end();",
-    'outgoing.end(); if (reason === "awaited") return outgoing.pin(raft.snapshot?.index ?? 0, now);',
+    'outgoing.end(); if (["awaited"].includes(reason)) return outgoing.pin(raft.snapshot?.index ?? 0, now);',
   ]),
   mutant("machine/durable-content.ts", "saved state: it is sent without the sessions", [
     "Array.from(recordsUnder(onDisk, SESSION), ({ value }) => value);",

@@ -27,7 +27,13 @@ describe("the searches", () => {
 
   test("are selected by parts of their names or paths", () => {
     const selected = select(all, ["Operator", "./test/adversary/", "deploys", "raft/log"], ["machine"]);
-    const names = ["adversary/adversary", "operator/operator", "raft/log", "services/object/deploys/deploys"];
+    const names = [
+      "adversary/adversary",
+      "compatibility/deploys",
+      "operator/operator",
+      "raft/log",
+      "services/object/deploys/deploys",
+    ];
     expect(selected.map(nameOf).sort()).toEqual(names);
     expect(() => select(all, ["operator", "opreator"], [])).toThrow('no search matches "opreator"');
   });
