@@ -7,7 +7,7 @@ import { everyTick } from "../../base/time/ticks.ts";
 import { withTimeout } from "../../base/time/with-timeout.ts";
 import type { DeployChecks } from "../../cluster/deploy/checks.ts";
 import { findKeptMachine, type KeptMachine } from "../../cluster/deploy/kept/kept-machine.ts";
-import { type Obstacle, startedDespite } from "../../cluster/deploy/obstacle.ts";
+import type { Obstacle } from "../../cluster/deploy/obstacle.ts";
 import { type StopFacts, takesStopSnapshot } from "../../cluster/deploy/stop-rules.ts";
 import { type MachineFacts, VersionAdmission } from "../../cluster/deploy/version-admission.ts";
 import { adoptDirectories } from "../../cluster/directory/adopt-directories.ts";
@@ -367,9 +367,7 @@ export class Supervision {
     const deferral = Promise.withResolvers<KeptMachine>();
     if (find && !isReadOnly && snapshotEvery > 0) this.#deferral = { ...deferral, find };
     const kept = await Promise.race([start().then(() => undefined), deferral.promise]);
-    const { obstacle } = this.#versions;
     if (kept !== undefined) await this.stop();
-    else if (this.#deferral && obstacle && obstacle.kind !== "missing") this.warn(startedDespite(obstacle));
     return kept;
   }
 

@@ -1,6 +1,6 @@
 import type { RaftError } from "../../base/errors/errors.ts";
 import { isHashOf } from "../../machine/release/code-hash.ts";
-import { checkCode, lastAcceptance } from "./code-check.ts";
+import { checkCode, lastAcceptance, otherCodeError } from "./code-check.ts";
 import { fileOfCode } from "./kept/kept-release.ts";
 import { checkNames } from "./name-check.ts";
 import { sourceOf, withStateOf } from "./one-state.ts";
@@ -37,8 +37,18 @@ export function admit(release: Release, stores: readonly StoredVersions[], voter
   const source = sourceOf(release, stores);
   const admission = checkVersions(machine, stores, obstacle, source);
   if (checks.code) checkCode(machine, withStateOf(source, stores), voters, obstacle);
+  checkPackages(release, stores);
   checkShape(release, stores);
   return admission;
+}
+
+/** The hash of the code leaves out its packages, so only the kept copy shows that they have changed. */
+function checkPackages({ machine, checks, obstacle }: Release, stores: readonly StoredVersions[]): void {
+  if (obstacle === undefined || obstacle.changed.length === 0) return;
+  const previous = previousCodeOf({ machine, checks }, stores);
+  if (previous?.version !== machine.version || !isHashOf(previous.code, machine.code)) return;
+  const problem = `a package that the state machine imports has changed, but its version is still ${machine.version}, and there are commands to replay`;
+  throw otherCodeError(problem, obstacle);
 }
 
 /**

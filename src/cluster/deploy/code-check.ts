@@ -37,9 +37,14 @@ export function checkCode(
   const rest = stores.filter((store) => store.catchesUp && !found.some((other) => other.store === store));
   const [first] = found;
   if (first === undefined || rest.length >= majority(voters)) return found;
+  throw otherCodeError(describe(machine, first), obstacle);
+}
+
+/** The refusal of a start that would replay commands of other code. */
+export function otherCodeError(problem: string, obstacle: Obstacle | undefined): RaftError {
   const advice = obstacle?.kind === "failed" ? ACCEPT_NEW_CODE : OTHER_CODE_ADVICE;
-  const problem = withObstacle(describe(machine, first), obstacle);
-  throw new RaftError("ERR_MACHINE_MODULE", `${problem}. ${advice}. ${IN_DEVELOPMENT}. Nothing was changed`);
+  const message = `${withObstacle(problem, obstacle)}. ${advice}. ${IN_DEVELOPMENT}. Nothing was changed`;
+  return new RaftError("ERR_MACHINE_MODULE", message);
 }
 
 /** The stores without which no command of other code is replayed. */

@@ -37,7 +37,7 @@ export function withObstacle(problem: string, obstacle: Obstacle | undefined): s
   return obstacle === undefined ? problem : `${problem}. ${describeObstacle(obstacle)}`;
 }
 
-/** The warning of a start that has gone on although kept code could not run. */
+/** The warning of a start that has gone on although the previous code has failed in its run. */
 export function startedDespite(obstacle: Obstacle): RaftError {
   return new RaftError("ERR_MACHINE_MODULE", `${describeObstacle(obstacle)}. The new code has started without that`);
 }

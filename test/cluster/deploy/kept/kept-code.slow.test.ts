@@ -222,13 +222,26 @@ describe("the previous code does not run", () => {
     expect(await app.deposit()).toBe(297);
   });
 
-  test("and a start that goes on with a changed package warns", async () => {
+  test("and then a changed package is refused like an edit", async () => {
     const app = projectOf({ "shop.mjs": durableShop("FEE", FROM_PACKAGE), ...feePackage(1) });
     await app.crash();
     app.write(feePackage(10));
     chmodSync(app.directory, 0o770);
-    await app.deposit();
-    expect(app.lines).toContainEqual(expect.stringMatching(/^warn: .*other users may write.*fees.index\.js/));
+    expect((await raftError(app.start())).message).toMatch(/^a package .*other users may write.*fees.index\.js/);
+    app.write(feePackage(1));
+    await (await app.start()).stop();
+    app.write(feePackage(10));
+    expect(await app.deposit()).toBe(RIGHT);
+  });
+
+  test("and then checkReplay: false lets a changed package replay", async () => {
+    const app = projectOf({ "shop.mjs": durableShop("FEE", FROM_PACKAGE), ...feePackage(1) });
+    await app.crash();
+    app.write({ ...feePackage(1), "node_modules/fees/index.js": "export const FEE = 1; // updated" });
+    chmodSync(app.directory, 0o770);
+    await raftError(app.start());
+    expect(await app.deposit({ checkReplay: false })).toBe(297);
+    expect(await app.deposit()).toBe(396);
   });
 
   test("if it could not be kept, which fails no start", async () => {
