@@ -15,6 +15,7 @@ import type { PeerData, PeerEvent } from "../shared/protocol.ts";
 
 const NEEDS_PRELOADS = "it needs the app's flags --import or --require, whose modules are not kept";
 
+/** A loaded state machine, with what a directory keeps of it. */
 export interface LoadedCode extends LoadedMachine {
   /** The modules, or why they cannot run again. */
   readonly modules: KeptModules | string;

@@ -1,7 +1,8 @@
 // When a peer takes a snapshot of its own state (§7). docs/internals/architecture.md has the whole path.
 
-/** A snapshot is due when the log since the last one exceeds this size, and this multiple of that snapshot (dissertation 5.1.2). */
+/** A snapshot is due when the log since the last one exceeds both this size and {@link EXPANSION_FACTOR}. */
 export const LONG_LOG_BYTES = 64 << 20;
+/** That limit of the log, as a multiple of the last snapshot (dissertation 5.1.2). */
 export const EXPANSION_FACTOR = 4;
 /** The snapshot of a durable state machine costs nothing, so it is due at this size unless a follower lags. */
 export const DURABLE_LOG_BYTES = 4 << 20;
@@ -10,6 +11,7 @@ const MAX_POSTPONED = 10;
 /** How much of the log is kept for a follower that catches up, as a multiple of the size at which a snapshot is due. */
 const MAX_POSTPONED_SIZE = 3;
 
+/** Why a snapshot is due. */
 export type ReasonToSnapshot =
   /** A follower waits for the state of a durable machine, which is sent from the store. */
   | "awaited"
@@ -30,6 +32,7 @@ export type ReasonToSnapshot =
   /** No command has come for a while; see idle-snapshots.ts. */
   | "idle";
 
+/** Why a snapshot that is due does not begin yet. */
 export type ReasonToWait =
   /** The replay has yet to pass the evidence, and a snapshot would make a wrong state permanent. */
   | "unchecked-replay"
@@ -73,6 +76,7 @@ export interface DurableFacts {
   readonly isLogUnneeded: boolean;
 }
 
+/** What decides a {@link ReasonToSnapshot}. */
 export interface SnapshotFacts {
   readonly isAwaited: boolean;
   readonly isRequested: boolean;
@@ -81,6 +85,7 @@ export interface SnapshotFacts {
   readonly log: LogFacts | undefined;
 }
 
+/** What decides a {@link ReasonToWait}. */
 export interface WaitFacts {
   readonly isReplayUnchecked: boolean;
   readonly isInProgress: boolean;

@@ -12,6 +12,7 @@ import { unlessThrown } from "../../base/errors/thrown.ts";
  * Files and folders are named by their paths from the project's root, since a deploy may move the project.
  */
 
+/** The modules of one release, and how they import each other. */
 export interface KeptModules {
   /** The file that exports the class. */
   readonly entry: string;
@@ -20,6 +21,7 @@ export interface KeptModules {
   readonly links: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 
+/** One file of {@link KeptModules}. */
 export type KeptModule =
   | { readonly format: string | undefined; readonly source: string }
   /** The {@link digestOfFile} of a module that has no text, such as an addon. It runs again only if it is unchanged. */
@@ -51,6 +53,7 @@ export function linkOf(specifier: string, context: Pick<ResolveHookContext, "con
   return `${isRequire(context) ? "require" : "import"} ${specifier}`;
 }
 
+/** Whether a resolution is that of `require`, and not of `import`. */
 export function isRequire({ conditions }: Pick<ResolveHookContext, "conditions">): boolean {
   return [...(conditions ?? [])].includes("require");
 }

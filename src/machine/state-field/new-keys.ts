@@ -65,6 +65,7 @@ export function outlineOf(initial: unknown, classes: Classes): Outline {
   return { keys, kinds: Array.from(positions.keys(), (value) => kindOf(value, classes)).join(""), blanks };
 }
 
+/** The entry in `Outline.blanks` for this key of the object at `position`. */
 export function blankOf(position: number, key: string): string {
   return `${position} ${key}`;
 }

@@ -44,9 +44,7 @@ const CONVERSIONS: Partial<Record<`${Kind}${Kind}`, string>> = {
   sa: "[...$]",
 };
 
-/**
- * Describes the first change that the stored state would not follow: a renamed key, or another kind of object.
- */
+/** Describes the first change that the stored state would not follow: a renamed key, or another kind of object. */
 export function findOutlineChange(
   old: Outline,
   fresh: Outline,
@@ -74,9 +72,9 @@ export function findOutlineChange(
       if (kind === "r") {
         const lost = onlyIn(had, oldOnes.length, has);
         const gained = onlyIn(has, newOnes.length, had).filter((key) => !literal || initializerOf(key));
-        const isPlain = lost.length === 1 && gained.length === 1;
+        const isOnePair = lost.length === 1 && gained.length === 1;
         const rename = describeRename({ owner: path, home: "the initial state", lost, gained, version }, (from, to) =>
-          isPlain
+          isOnePair
             ? migration(`${path}${pathStep(to)} = ${path}${pathStep(from)}; delete ${path}${pathStep(from)};`)
             : `declare \`version = ${migrating}\`, and copy each stored value to its new key in \`migrate(from)\``,
         );

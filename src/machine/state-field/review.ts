@@ -20,8 +20,9 @@ export interface Objections {
 }
 
 const USES_CLOCK =
-  "migrate() reads the clock or draws a random number, perhaps within a library or a constructor. Each peer runs it when it loads the snapshot, so there is no " +
-  'time or secret that all would agree on. Write a fixed date, such as `Date.parse("2030-01-31")`, or do that step in a command';
+  "migrate() reads the clock or draws a random number, perhaps within a library or a constructor. " +
+  "Each peer runs it when it loads the snapshot, so there is no time or secret that all would agree on. " +
+  'Write a fixed date, such as `Date.parse("2030-01-31")`, or do that step in a command';
 const RETURNS_STATE =
   "migrate() returns an object, which would be ignored. Assign the new state, as in `this.state = { ...this.state, total: 0 }`, " +
   "and return nothing";

@@ -19,8 +19,8 @@ export const TRACED_EVENTS: ReadonlySet<EventData["type"]> = new Set(["up", "dow
 /**
  * The run in which the previous code applies its last commands, and stops cleanly. It admits no command.
  *
- * Invariant: no snapshot is requested before every running peer has applied the whole log. Only one peer may have evidence of
- * the last results, and the snapshots of the others would make a wrong replay permanent.
+ * Invariant: no snapshot is requested before every running peer has applied the whole log. Any peer's replay may yet differ
+ * from the evidence, and a snapshot would make a wrong state permanent.
  */
 export class PreviousRun {
   #failure: RaftError | undefined;

@@ -34,6 +34,7 @@ const FORMAT = "flotilla/code/1";
 /** The mode's bits that let the group or everyone write. */
 const SHARED = 0o022n;
 
+/** What {@link readCodeFile} has found. */
 export interface CodeFile {
   /** Undefined if the file cannot be read, or is damaged. */
   readonly text: string | undefined;

@@ -6,6 +6,7 @@ import { hashOfText } from "../../../machine/release/code-hash.ts";
  * the log names.
  */
 
+/** One value of the options, as it is stored. */
 export type KeptOptions =
   | number
   | boolean
@@ -16,6 +17,7 @@ export type KeptOptions =
   | { readonly items: readonly KeptOptions[] }
   | { readonly fields: readonly (readonly [hashOfKey: string, value: KeptOptions])[] };
 
+/** What is kept of `value`. @param ancestors the objects that contain it, by which a cycle ends. */
 export function withoutTexts(value: unknown, ancestors: readonly unknown[] = []): KeptOptions {
   if (value === undefined) return "undefined";
   if (value === null || typeof value === "boolean" || (typeof value === "number" && Number.isFinite(value)))

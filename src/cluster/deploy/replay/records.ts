@@ -8,6 +8,7 @@ import type { Records } from "../evidence.ts";
  */
 
 const WORDS_PER_RECORD = 2;
+/** The size of one record. */
 export const RECORD_BYTES = WORDS_PER_RECORD * Int32Array.BYTES_PER_ELEMENT;
 
 /** The flags of an outcome. Its other bits are those of the result's digest. */
@@ -26,6 +27,7 @@ export function packOutcome(hasThrown: boolean, digest: number | undefined): num
   return (digest === undefined ? 0 : (mix(0, digest) << 2) | HAS_DIGEST) | (hasThrown ? THREW : 0);
 }
 
+/** Whether an outcome has the digest of its command's result. */
 export function hasDigest(outcome: number): boolean {
   return (outcome & HAS_DIGEST) !== 0;
 }
