@@ -121,11 +121,14 @@ export class ModuleRecorder {
     }
     const [doubled] = names.intersection(this.#doubled);
     if (doubled !== undefined) return `it has loaded ${doubled} as two modules, and only one can be kept`;
-    const moduleOf = (name: string) => this.#texts.get(name) ?? { digest: digestOfFile(resolve(this.#root, name)) };
+    const digestOf = (name: string) => digestOfFile(resolve(this.#root, name));
+    const moduleOf = (name: string) => this.#texts.get(name) ?? { digest: digestOf(name) };
+    const ofPackages = [...names].filter((name) => this.#isOfPackage(name));
     return {
       entry,
       files: sorted(Array.from(names, (name) => [name, moduleOf(name)])),
       links: sorted(Array.from(folders, (folder) => [folder, sorted([...(this.#links.get(folder) ?? [])])])),
+      packages: sorted(ofPackages.map((name) => [name, digestOf(name)])),
     };
   }
 

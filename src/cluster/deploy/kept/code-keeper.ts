@@ -61,7 +61,8 @@ export class CodeKeeper {
         }
         const why = distrust ?? distrustOfFolder(this.#folder);
         const release = unlessThrown(() => JSON.parse(text ?? "") as KeptRelease);
-        const changed = unlessThrown(() => release && changedFiles(release, this.#running)) ?? [];
+        const compare = name === this.#name ? changedPackages : changedFiles;
+        const changed = unlessThrown(() => release && compare(release, this.#running)) ?? [];
         found.set(name, { release: why === undefined && release ? release : { why: why ?? "it is damaged" }, changed });
       }
     });
@@ -111,4 +112,15 @@ function changedFiles(before: KeptRelease, now: KeptRelease): string[] {
   return entries
     .filter(([name, file]) => JSON.stringify(file) !== JSON.stringify(before.modules.files[name]))
     .map(([name]) => name);
+}
+
+/**
+ * Like {@link changedFiles} for code with the same hash, whose other files are known to be equal. A start is refused for the
+ * result, so it compares only bytes: a file's name and a loader's output also change when the same code moves.
+ */
+function changedPackages(before: KeptRelease, now: KeptRelease): string[] {
+  if (!("modules" in before && "modules" in now) || before.modules.packages === undefined) return [];
+  const known = new Set(Object.values(before.modules.packages));
+  const entries = Object.entries(now.modules.packages ?? {});
+  return entries.filter(([, digest]) => digest !== undefined && !known.has(digest)).map(([name]) => name);
 }

@@ -11,7 +11,7 @@ export type KeptRelease = { readonly modules: KeptModules; readonly options: Kep
 export interface FoundCode {
   /** Only what is trusted has modules. */
   readonly release: KeptRelease;
-  /** The files of the running code that are new or have changed since. Empty if that is unknown. */
+  /** The files of the running code that are new or have changed since; under the same hash, only packages. Empty if unknown. */
   readonly changed: readonly string[];
 }
 

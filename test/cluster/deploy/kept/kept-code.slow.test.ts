@@ -234,6 +234,17 @@ describe("the previous code does not run", () => {
     expect(await app.deposit()).toBe(RIGHT);
   });
 
+  test("and then the same code starts at other paths, and with other line endings", async () => {
+    const source = durableShop("FEE * Times.Once", `${FROM_PACKAGE}\nenum Times { Once = 1 }`);
+    const app = projectOf({ "shop.ts": source, ...feePackage(1) }, "shop.ts");
+    await app.crash();
+    chmodSync(app.directory, 0o770);
+    app.write({ "shop.ts": source.replaceAll("\n", "\r\n") });
+    renameSync(join(app.root, "node_modules"), join(app.base, "node_modules"));
+    renameSync(app.root, join(app.base, "next"));
+    expect(await app.deposit({ machine: join(app.base, "next", "shop.ts") })).toBe(297);
+  });
+
   test("and then checkReplay: false lets a changed package replay", async () => {
     const app = projectOf({ "shop.mjs": durableShop("FEE", FROM_PACKAGE), ...feePackage(1) });
     await app.crash();
