@@ -1,4 +1,6 @@
 import { delay } from "../../timers.ts";
+import { number } from "../text/parsers.ts";
+import { measureAccounts } from "./growth/accounts.ts";
 import { type BenchContext, defineBench, type ProgressContext } from "./harness/bench.ts";
 import { type BenchCluster, startCluster } from "./harness/cluster.ts";
 import { ratio } from "./harness/figures.ts";
@@ -22,7 +24,7 @@ import {
 } from "./harness/options.ts";
 import { interleave, type Rounds, repeat, reportRow } from "./harness/rounds.ts";
 
-const PARTS = ["log", "state", "peers", "clients", "idle"] as const;
+const PARTS = ["log", "state", "accounts", "peers", "clients", "idle"] as const;
 const NOTE =
   'The log or the state has the given size when the first run begins. The log then grows with each run: "last index" is its end after the run. The ratios compare with a new cluster of the smallest size, in interleaved runs. RSS is that of the whole process. It includes the second cluster, and the pages of LMDB\'s files that the system keeps in memory.';
 
@@ -30,6 +32,7 @@ const OPTIONS = {
   parts: option(someOf(PARTS), "what grows", PARTS.join()),
   entries: option(listOf(COUNT), "lengths of the log", "10000,100000,1000000,10000000", "10000,100000"),
   keys: option(listOf(COUNT), "sizes of the state", "1000,10000,100000,1000000", "1000,10000,100000"),
+  accounts: option(listOf(COUNT), "sizes of a machine with only `state`; 12500 are 1 MB", "1000,12500,125000", "12500"),
   peers: option(listOf(PEER_COUNT), "numbers of peers", "1,3,5,7,9", "1,3,5"),
   clients: option(
     listOf(CLIENT_COUNT),
@@ -41,8 +44,14 @@ const OPTIONS = {
   outstanding: option(CLIENT_COUNT, "commands outstanding, except where clients grow", "64"),
   bytes: BYTES,
   durability: DURABILITY,
-  snapshotEvery: option(COUNT_OR_ZERO, "entries between snapshots; 0: none", "0"),
+  snapshotEvery: option(COUNT_OR_ZERO, "entries between snapshots, except for accounts; 0: none", "0"),
   ...TIMES,
+  maxSeconds: option(
+    number(0, 3_600),
+    "how long a run of accounts may last to see two snapshots of each peer",
+    "30",
+    "0",
+  ),
 };
 
 type Setting = Values<typeof OPTIONS>;
@@ -62,6 +71,7 @@ export const growth = defineBench({
         for (const size of ascending) await cost(context, setting, { part, size, machine }, ascending[0]);
       }
     }
+    await measureAccounts(context, setting, sizesOf("accounts", setting.accounts));
     for (const part of ["peers", "clients"] as const) {
       for (const size of sizesOf(part, setting[part])) await cost(context, setting, { part, size, machine: "memory" });
     }

@@ -32,6 +32,7 @@ const SMALLEST: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "warm-up": "0.05",
     entries: "100",
     keys: "10",
+    accounts: "10",
     peers: "1",
     clients: "3",
     outstanding: "2",
@@ -48,7 +49,7 @@ const LINES: Readonly<Record<string, number>> = {
   failover: 4,
   nemesis: 3,
   recovery: 7,
-  growth: 5,
+  growth: 6,
 };
 
 describe("every benchmark runs at its smallest size", { timeout: LONG_MS }, () => {
@@ -90,6 +91,18 @@ describe("every benchmark runs at its smallest size", { timeout: LONG_MS }, () =
       [10, undefined, undefined],
       [20, 1, 1],
     ]);
+  });
+
+  test("growth, whose run of accounts lasts until each peer has taken two snapshots", async () => {
+    const growth = BENCHES.filter(({ name }) => name === "growth");
+    const times = { seconds: "0.05", "warm-up": "0.05", "max-seconds": "100" };
+    const { document } = await run(growth, { ...times, parts: "accounts", accounts: "10", durability: "process" });
+    const figures = document.results[0]?.figures ?? {};
+    expect(figures["snapshots"]?.median).toBeGreaterThanOrEqual(2);
+    expect(figures["failed"]?.median).toBe(0);
+    for (const name of ["commits/s", "max ms", "stop ms", "start ms"]) {
+      expect(figures[name]?.median, name).toBeGreaterThan(0);
+    }
   });
 
   test("and all benchmarks are tested here, except those of other tests", () => {

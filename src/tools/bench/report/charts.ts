@@ -162,6 +162,7 @@ function growthCurves(results: readonly BenchResult[]): Chart[] {
   const units: Readonly<Record<string, string>> = {
     log: "entries in the log",
     state: "keys in the state",
+    accounts: "accounts in the state",
     peers: "peers",
     clients: "clients",
   };
@@ -171,7 +172,7 @@ function growthCurves(results: readonly BenchResult[]): Chart[] {
     const x: Axis = { label: units[part] ?? part, scale: part === "peers" ? "linear" : "log" };
     const plot = { over: "size", known: part === "clients" ? ["series", "outstanding"] : ["series"] };
     const cpu = linesOf(members, { ...plot, figures: ["CPU µs a command"], nameOf: ({ series }) => series });
-    const space = ["RSS MB", "disk MB"].flatMap((figure) =>
+    const space = ["RSS MB", "peak RSS MB", "disk MB"].flatMap((figure) =>
       linesOf(members, {
         ...plot,
         figures: [figure],
