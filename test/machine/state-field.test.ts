@@ -61,7 +61,7 @@ describe("the snapshot", () => {
   it("fails with the path of a value that cannot be stored", async () => {
     const machine = await machineOf({});
     machine.state = { lines: [new Money()] };
-    expect(() => machine.snapshot()).toThrow(/state\.lines\[0\]: an instance of Money .*static classes/);
+    expect(() => takeSnapshot(machine)).toThrow(/state\.lines\[0\]: an instance of Money .*static classes/);
     await expect(machineOf({ a: { run() {} } })).rejects.toMatchObject({
       code: "ERR_MACHINE_MODULE",
       message: expect.stringContaining("state.a.run"),
@@ -74,7 +74,7 @@ describe("the constructor's own state", () => {
     const original = { ledger: { balances: new Map() } };
     const machine = await machineOf(original);
     original.ledger.balances.set("ada", 5);
-    expect(() => machine.snapshot()).toThrow("state.ledger.balances has changed");
+    expect(() => takeSnapshot(machine)).toThrow("state.ledger.balances has changed");
   });
 
   it("may be frozen later, or change as a part of the state", async () => {

@@ -23,7 +23,7 @@ export function serialize(value: unknown, name: string, classes: Classes): strin
  */
 export function serializeSized(value: unknown, name: string, classes: Classes): { text: string; bytes: number } {
   try {
-    const encoder = new CopyEncoder(classes, false);
+    const encoder = new CopyEncoder(classes);
     return { text: encoder.stringify(value), bytes: encoder.bytes };
   } catch (error) {
     throw error instanceof Refusal ? error.locate(value, name) : error;
@@ -39,23 +39,23 @@ export function deserialize(text: string, classes: Classes): unknown {
 /** The same for a text that is parsed already. The result reuses the JSON. */
 export function decodeCopy(parts: readonly Json[], classes: Classes): unknown {
   const shared: object[] = [];
-  return decodeParts(parts, new Decoder(classes, (id) => shared[id] as object, false), shared);
-}
-
-/** Decodes the parts of a copy. @param shared is filled with the objects that `decoder` resolves, by their ids. */
-export function decodeParts(parts: readonly Json[], decoder: Decoder, shared: object[]): unknown {
+  const decoder = new Decoder(classes, (id) => shared[id] as object, false);
   for (let id = 1; id < parts.length; id++) shared[id] = decoder.allocate(parts[id]);
   for (let id = 1; id < parts.length; id++) decoder.fill(shared[id] as object, parts[id]);
   return decoder.decode(parts[0]);
 }
 
 /** Writes the text of one copy. */
-export class CopyEncoder extends Encoder {
+class CopyEncoder extends Encoder {
   readonly #ids = new Map<object, number>();
   /** The objects that this pass has encoded in place, and whether it has encountered them again. */
   #seen = new Map<object, boolean>();
   /** A byte for each value, and those of strings and typed arrays. */
   bytes = 0;
+
+  constructor(classes: Classes) {
+    super(classes, false);
+  }
 
   stringify(value: unknown): string {
     for (;;) {

@@ -55,6 +55,12 @@ export abstract class Encoder {
   protected encodeLong?(keys: readonly string[] | undefined, values: readonly unknown[], depth: number): object;
 
   /**
+   * Whether the subclass encodes the members of this container later. Its JSON then has none.
+   * @param keys undefined unless the members are properties. Each must pass {@link checkProperty}.
+   */
+  protected postpones?(container: object, size: number, keys?: readonly string[]): boolean;
+
+  /**
    * The result may be the value itself or share parts with it, so stringify it at once.
    * @param isLinked whether an object must be encoded by reference.
    * @throws Refusal
@@ -100,19 +106,19 @@ export abstract class Encoder {
       if (this.#isExact && !Array.isArray(prototype)) throw notListed(value);
       return this.#array(value, depth, links);
     }
-    if (prototype === null) return { $: "dictionary", of: this.#fields(value, depth, links, true) };
+    if (prototype === null) return { $: "dictionary", of: this.#record(value, depth, links, true) };
     const name = prototype === Object.prototype ? undefined : this.#nameOf(prototype);
     if (name !== undefined) {
-      const fields = this.#fields(value, depth, links, false);
+      const fields = this.#fields(value, this.#keysOf(value), depth, links, false);
       checkContents(value, name, fields, this.#classes);
       this.#classes.onEncoded?.(value, name);
       return { $: "instance", class: name, of: fields };
     }
     if (!isObjectPrototype(prototype)) {
       if (this.#isExact || !isEmptyChain(prototype)) return this.#builtIn(value, depth);
-      return { $: "dictionary", of: this.#fields(value, depth, links, true) };
+      return { $: "dictionary", of: this.#record(value, depth, links, true) };
     }
-    const fields = this.#fields(value, depth, links, true);
+    const fields = this.#record(value, depth, links, true);
     return Object.hasOwn(fields, "$") ? { $: "Object", of: fields } : fields;
   }
 
@@ -121,9 +127,19 @@ export abstract class Encoder {
     return classes.nameOf(prototype) ?? (this.#isExact ? undefined : classes.nameOfCopy(prototype));
   }
 
+  #keysOf(value: object): readonly string[] {
+    return this.#isExact ? namesOf(value) : Object.keys(value);
+  }
+
+  /** The fields of an object that is no instance of a listed class. */
+  #record(value: object, depth: number, links: boolean, isPlain: boolean): Fields {
+    const keys = this.#keysOf(value);
+    return this.postpones?.(value, keys.length, keys) ? {} : this.#fields(value, keys, depth, links, isPlain);
+  }
+
   /** @param isPlain whether `JSON.stringify` may be given the object itself. */
-  #fields(value: object, depth: number, links: boolean, isPlain: boolean): Fields {
-    const keys = this.#isExact ? checkedKeys(value) : Object.keys(value);
+  #fields(value: object, keys: readonly string[], depth: number, links: boolean, isPlain: boolean): Fields {
+    if (this.#isExact) for (const key of keys) checkProperty(value, key);
     if (this.encodeLong && isPlain && isLong(value, keys.length) && !Object.hasOwn(value, "$")) {
       const values = keys.map((key) => (value as Fields)[key]);
       return this.encodeLong(keys, values, depth) as Fields;
@@ -141,8 +157,9 @@ export abstract class Encoder {
 
   #array(value: unknown[], depth: number, links: boolean): object {
     if (hasHoles(value) || (this.#isExact && hasNamedProperties(value))) {
-      return { $: "sparse", length: value.length, of: this.#fields(value, depth, links, false) };
+      return { $: "sparse", length: value.length, of: this.#record(value, depth, links, false) };
     }
+    if (this.postpones?.(value, value.length)) return [];
     if (this.encodeLong && isLong(value, value.length)) return this.encodeLong(undefined, value, depth);
     let items = this.#isExact ? value : Array.from(value);
     for (let at = 0; at < items.length; at++) {
@@ -161,6 +178,7 @@ export abstract class Encoder {
     const [property] = this.#isExact ? Object.keys(value) : [];
     if (property !== undefined) throw withProperty(value, kind, property);
     if (kind === "Date") return { $: kind, of: Date.prototype.getTime.call(value) };
+    if (this.postpones?.(value, (value as Set<unknown>).size)) return { $: kind, of: [] };
     const encode = (inner: unknown) => this.encode(inner, depth);
     if (kind === "Set") return { $: kind, of: Array.from(Set.prototype.values.call(value), encode) };
     return { $: kind, of: Array.from(Map.prototype.entries.call(value), (entry: unknown[]) => entry.map(encode)) };
@@ -257,33 +275,32 @@ export function isPlainProperty({ writable, enumerable, configurable }: Property
   return writable === true && enumerable === true && configurable === true;
 }
 
-/** `Object.keys` after `checkProperties`. The usual object is listed only once, which is dear if it has many keys. */
-function checkedKeys(value: object): readonly string[] {
+/** The names of all properties but an array's length. They are listed only once, which is dear if there are many. */
+function namesOf(value: object): readonly string[] {
+  if (hasSymbols(value)) throw withHiddenProperty(value);
   const names = Object.getOwnPropertyNames(value);
-  const isUsual = (name: string) => isPlainProperty(Object.getOwnPropertyDescriptor(value, name) as PropertyDescriptor);
-  if (names.every(isUsual) && !hasSymbols(value)) return names;
-  const keys = Object.keys(value);
-  checkProperties(value, keys);
-  return keys;
+  return Array.isArray(value) ? names.filter((name) => name !== "length") : names;
 }
 
-/** Refuses properties that would not be restored as they are. */
-function checkProperties(value: object, keys: readonly string[]): void {
-  if (Object.getOwnPropertyNames(value).length !== keys.length + (Array.isArray(value) ? 1 : 0) || hasSymbols(value)) {
-    const hidden = Reflect.ownKeys(value).findLast((key) => typeof key === "symbol" || !keys.includes(key));
-    throw new Refusal(value, `an object with the hidden property ${String(hidden)}`);
+/** @returns the value of an own data property. @throws Refusal if the property would not be restored as it is. */
+export function checkProperty(value: object, key: string): unknown {
+  const property = Object.getOwnPropertyDescriptor(value, key) as PropertyDescriptor;
+  if (isPlainProperty(property)) return property.value;
+  if (!property.enumerable) throw withHiddenProperty(value);
+  if (property.writable === undefined) {
+    if (watches.has(value)) return undefined;
+    throw new Refusal(value, `an object with the getter or setter ${pathStep(key)}`, "define it in a listed class");
   }
-  const isLocked = !Object.isExtensible(value);
-  for (const key of keys) {
-    const { writable, configurable } = Object.getOwnPropertyDescriptor(value, key) as PropertyDescriptor;
-    if (writable === undefined) {
-      if (watches.has(value)) continue;
-      throw new Refusal(value, `an object with the getter or setter ${pathStep(key)}`, "define it in a listed class");
-    }
-    if (!isLocked && !(writable && configurable)) {
-      throw new Refusal(value, `an object with the read-only property ${pathStep(key)}`, "freeze the whole object");
-    }
+  if (Object.isExtensible(value)) {
+    throw new Refusal(value, `an object with the read-only property ${pathStep(key)}`, "freeze the whole object");
   }
+  return property.value;
+}
+
+function withHiddenProperty(value: object): Refusal {
+  const isHidden = (key: string | symbol) =>
+    typeof key === "symbol" || !Object.prototype.propertyIsEnumerable.call(value, key);
+  return new Refusal(value, `an object with the hidden property ${String(Reflect.ownKeys(value).findLast(isHidden))}`);
 }
 
 function hasHoles(items: readonly unknown[]): boolean {

@@ -1,55 +1,97 @@
+import { constants } from "node:buffer";
 import type { Classes } from "./classes.ts";
-import { CopyEncoder, decodeParts } from "./copy.ts";
-import { Decoder } from "./decoder.ts";
-import { lockOf } from "./encoder.ts";
-import type { Lock } from "./format.ts";
+import { LineDecoder } from "./line-decoder.ts";
+import { LineEncoder, type LineOptions } from "./line-encoder.ts";
 
-// The texts of copy.ts, for a value that must behave after decoding exactly as it did before.
+/*
+ * The texts of copy.ts, for a value that must behave after decoding exactly as it did before. It may be large, so the text
+ * is written and read in lines. Their breaks are white space to JSON, so the whole is still one such text:
+ *
+ *     [{"accounts":{"$":"ref","of":1}}            whole parts
+ *     ,{"$":"Map","of":[                          a long container is a part of its own, which this line opens
+ *     ["a",{"balance":1}],["b",{"balance":2}]     some of its members
+ *     ,["c",{"balance":3}]
+ *     ]}                                          its end
+ *     ,{"name":"shared"},[1,2]]                   more parts; the last line has the closing bracket, and no break
+ */
+
+/** A piece without bytes. It lets the reader of the pieces pause. */
+export const PAUSE: Uint8Array = new Uint8Array();
+
+/** The reader needs a line as one string, and adds brackets to it. */
+const MAX_PIECE_BYTES = constants.MAX_STRING_LENGTH - 2;
+const LINE_BREAK = 0x0a;
 
 /**
- * Encodes a value that stands alone.
- * @param findLock returns the lock under which an object is stored. Default: the one that it has.
- * @throws Refusal
+ * Checks a value that stands alone, with a {@link PAUSE} about every millisecond.
+ * @returns the pieces of its text, which can be read once. The value must not change until then.
+ * @throws Refusal; an error for which {@link exceedsEngine} holds, as the pieces may.
  */
-export function serializeExactly(value: unknown, classes: Classes, findLock = lockOf): string {
-  return new ExactEncoder(classes, findLock).stringify(value);
+export function* prepareText(
+  value: unknown,
+  classes: Classes,
+  options: LineOptions = {},
+): Generator<Uint8Array, Iterable<Uint8Array>> {
+  const encoder = new LineEncoder(value, classes, options);
+  const draft: string[] = [];
+  for (const piece of encoder.pass()) if (draft.push(piece) > 1) yield PAUSE;
+  if (encoder.isDraftValid) return draft.values().map(bytesOf);
+  const pieces = encoder.pass().map(bytesOf);
+  // A value of one piece is encoded without any pause, so nothing can change it meanwhile.
+  return draft.length === 1 ? pieces.toArray() : pieces;
+}
+
+function bytesOf(piece: string): Uint8Array {
+  const bytes = Buffer.from(piece);
+  if (bytes.byteLength > MAX_PIECE_BYTES) throw new RangeError("Invalid string length");
+  return bytes;
+}
+
+/** Whether this error says that a Map, a Set or a string would be larger than V8 allows. */
+export function exceedsEngine(error: unknown): error is Error {
+  const messages = /^((Map|Set) maximum size exceeded|Invalid string length|Cannot create a string longer)/;
+  return Error.isError(error) && messages.test(error.message);
 }
 
 /**
- * Decodes what {@link serializeExactly} has returned.
+ * Decodes the text of {@link prepareText}, or one without line breaks.
  * @param amend may change the value, before its objects get their locks.
- * @throws TypeError if a codec fails.
+ * @throws SyntaxError if the text is incomplete; TypeError if a codec fails.
  */
-export function deserializeExactly(text: string, classes: Classes, amend?: (value: unknown) => void): unknown {
-  const shared: object[] = [];
-  const decoder = new LateLockingDecoder(classes, (id) => shared[id] as object);
-  const value = decodeParts(JSON.parse(text), decoder, shared);
+export function deserializeExactly(
+  lines: Iterable<string>,
+  classes: Classes,
+  amend?: (value: unknown) => void,
+): unknown {
+  const decoder = new LineDecoder(classes);
+  let last: string | undefined;
+  for (const line of lines) {
+    if (last !== undefined) decoder.add(last);
+    last = line;
+  }
+  const value = decoder.finish(last ?? "");
   amend?.(value);
   decoder.applyLocks();
   return value;
 }
 
-class ExactEncoder extends CopyEncoder {
-  readonly #findLock: typeof lockOf;
-
-  constructor(classes: Classes, findLock: typeof lockOf) {
-    super(classes, true);
-    this.#findLock = findLock;
+/** The lines of a text in UTF-8, without their breaks. @param chunks may be split anywhere. */
+export function* linesOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
+  let begun: Uint8Array[] = [];
+  const endLine = () => {
+    const bytes = Buffer.concat(begun);
+    begun = [];
+    return bytes.toString();
+  };
+  for (const { buffer, byteOffset, byteLength } of chunks) {
+    const chunk = Buffer.from(buffer, byteOffset, byteLength);
+    let start = 0;
+    for (let end = chunk.indexOf(LINE_BREAK); end >= 0; end = chunk.indexOf(LINE_BREAK, start)) {
+      begun.push(chunk.subarray(start, end));
+      start = end + 1;
+      yield endLine();
+    }
+    begun.push(chunk.subarray(start));
   }
-
-  protected override lockOf(value: object): Lock | undefined {
-    return this.#findLock(value);
-  }
-}
-
-class LateLockingDecoder extends Decoder {
-  readonly #locks = new Map<object, Lock>();
-
-  protected override lock(target: object, lock: Lock): void {
-    this.#locks.set(target, lock);
-  }
-
-  applyLocks(): void {
-    for (const [target, lock] of this.#locks) super.lock(target, lock);
-  }
+  yield endLine();
 }

@@ -54,8 +54,8 @@ export function outlineOf(initial: unknown, classes: Classes): Outline {
   const positionOf = (value: unknown) => (isObject(value) ? positions.getOrInsert(value, positions.size) : null);
   // The iteration includes what is added during it.
   const keys = Array.from(positions.keys(), (holder) => {
-    const members = [...membersOf(holder)].filter(([, value]) => isRecord(holder) || isObject(value));
-    return Object.fromEntries(members.map(([key, value]) => [key, positionOf(value)]));
+    const members = membersOf(holder).filter(({ value }) => isRecord(holder) || isObject(value));
+    return Object.fromEntries(members.map(({ name, value }) => [name, positionOf(value)]));
   });
   const blanks = [...positions].flatMap(([holder, position]) =>
     isRecord(holder)
@@ -103,13 +103,14 @@ export function fillNewKeys(state: unknown, initial: unknown, known: Keys, fills
     const counterparts = visited.getOrInsert(fresh, new Set());
     if (counterparts.has(stored)) continue;
     counterparts.add(stored);
-    const members = membersOf(stored);
-    for (const [key, value] of membersOf(fresh)) {
-      const position = Object.hasOwn(keys, key) ? keys[key] : undefined;
-      if (members.has(key)) places.push([members.get(key), value, known[position ?? -1], isInArray || isArray]);
+    for (const { name, key, value } of membersOf(fresh)) {
+      const position = Object.hasOwn(keys, name) ? keys[name] : undefined;
+      // The stored object may be huge, so it is never listed.
+      const member = memberAt(stored, key, types.isMap(fresh));
+      if (member !== undefined) places.push([member.value, value, known[position ?? -1], isInArray || isArray]);
       else if (position === undefined && isRecord(stored) && isRecord(fresh)) {
-        defineField(stored, key, value);
-        if (isInArray) keyOfItem ??= key;
+        defineField(stored, name, value);
+        if (isInArray) keyOfItem ??= name;
       }
     }
   }
@@ -122,12 +123,25 @@ export function entryStep(key: string): string {
   return `.get(${key.startsWith("string ") ? JSON.stringify(text) : text}${key.startsWith("bigint ") ? "n" : ""})`;
 }
 
+interface Member {
+  /** Its key in {@link Keys}. */
+  readonly name: string;
+  readonly key: unknown;
+  readonly value: unknown;
+}
+
 /** What a path can lead to from an object: its properties, or the values of a Map whose keys are no objects. */
-function membersOf(holder: object): Map<string, unknown> {
-  if (ArrayBuffer.isView(holder)) return new Map();
-  if (!types.isMap(holder)) return new Map(Object.entries(holder));
+function membersOf(holder: object): Member[] {
+  if (ArrayBuffer.isView(holder)) return [];
+  if (!types.isMap(holder)) return Object.entries(holder).map(([key, value]) => ({ name: key, key, value }));
   const entries = holder.entries().filter(([key]) => !isObject(key));
-  return new Map(entries.map(([key, value]) => [`${typeof key} ${String(key)}`, value]));
+  return Array.from(entries, ([key, value]) => ({ name: `${typeof key} ${String(key)}`, key, value }));
+}
+
+/** The entry of a Map with this key, or else the property. */
+function memberAt(holder: object, key: unknown, isEntry: boolean): { readonly value?: unknown } | undefined {
+  if (!isEntry) return Object.getOwnPropertyDescriptor(holder, key as string);
+  return types.isMap(holder) && holder.has(key) ? { value: holder.get(key) } : undefined;
 }
 
 function isRecord(value: object): boolean {

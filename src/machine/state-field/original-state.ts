@@ -2,35 +2,55 @@ import { types } from "node:util";
 import { unlessThrown } from "../../base/errors/thrown.ts";
 import { isObject } from "../../base/is-object.ts";
 import type { Classes } from "../../encoding/values/classes.ts";
-import { serializeExactly } from "../../encoding/values/exact-copy.ts";
+import { PAUSE, prepareText } from "../../encoding/values/exact-copy.ts";
 import { pathTo } from "../../encoding/values/refusal.ts";
+import { finish } from "./state-text.ts";
 
 /*
  * An instance gets a copy of the `state` that its constructor has made. A closure may have kept the original, and what it
  * changes there is in no snapshot. The log can still repeat those changes, so the snapshot that would replace it fails.
  */
 
-/**
- * Remembers what the objects of the constructor's state hold.
- * @returns a function that throws if one has changed, unless it has become a part of the given state.
- */
-export function watchOriginal(original: unknown, classes: Classes): (state: unknown) => void {
-  const parts = partsOf(original, classes);
-  return (state) => {
-    let stored: ReadonlyMap<object, unknown> | undefined;
-    for (const [part, before] of parts) {
-      const now = contentsOf(part, classes);
-      if (now.length === before.length && now.every((value, at) => Object.is(value, before[at]))) continue;
-      stored ??= partsOf(state, classes);
-      if (stored.has(part)) continue;
-      throw new Error(
-        `state${pathTo(part, original)} has changed in the object that the constructor made, but this.state is a copy of ` +
-          "that, so a snapshot would lose the change. A helper or a variable has kept the original: pass this.state at each " +
-          "call, as in `get ledger() { return ledgerOf(this.state); }`. If it is a shared constant, give the state a copy of " +
-          "its own. The log is kept; start the fixed code once with checkReplay: false to replay it",
-      );
+/** The comparison pauses after this many values. */
+const STEP_VALUES = 16_384;
+
+/** Remembers what the objects of the constructor's state hold. */
+export class OriginalWatch {
+  readonly #original: unknown;
+  readonly #classes: Classes;
+  readonly #parts: ReadonlyMap<object, readonly unknown[]>;
+
+  constructor(original: unknown, classes: Classes) {
+    this.#original = original;
+    this.#classes = classes;
+    this.#parts = partsOf(original, classes);
+  }
+
+  /** Finds the objects that have changed, with pauses. */
+  *findChanged(): Generator<Uint8Array, Set<object>> {
+    const changed = new Set<object>();
+    let values = 0;
+    for (const [part, before] of this.#parts) {
+      const now = contentsOf(part, this.#classes);
+      if (now.length !== before.length || now.some((value, at) => !Object.is(value, before[at]))) changed.add(part);
+      values += 1 + now.length;
+      if (values < STEP_VALUES) continue;
+      values = 0;
+      yield PAUSE;
     }
-  };
+    return changed;
+  }
+
+  /** @param lost the changed objects that have not become a part of the state. @throws Error if there is one. */
+  refuse([lost]: Iterable<object>): void {
+    if (lost === undefined) return;
+    throw new Error(
+      `state${pathTo(lost, this.#original)} has changed in the object that the constructor made, but this.state is a copy of ` +
+        "that, so a snapshot would lose the change. A helper or a variable has kept the original: pass this.state at each " +
+        "call, as in `get ledger() { return ledgerOf(this.state); }`. If it is a shared constant, give the state a copy of " +
+        "its own. The log is kept; start the fixed code once with checkReplay: false to replay it",
+    );
+  }
 }
 
 /** The objects that a value leads to, with their contents. */
@@ -49,7 +69,8 @@ function partsOf(root: unknown, classes: Classes): Map<object, readonly unknown[
 function contentsOf(part: object, classes: Classes): readonly unknown[] {
   if (classes.codecOf(part, false) !== undefined) {
     // Its fields may be caches. Only a codec that gives one text twice can show a change.
-    const [text, again] = [0, 1].map(() => unlessThrown(() => serializeExactly(part, classes)));
+    const textOf = () => Buffer.concat([...finish(prepareText(part, classes))]).toString();
+    const [text, again] = [unlessThrown(textOf), unlessThrown(textOf)];
     return text === again ? [text] : [];
   }
   if (Array.isArray(part)) return part.slice();

@@ -68,7 +68,7 @@ export function restoreUnmigrated(
   chunks: Iterable<Uint8Array>,
 ): ReadState | undefined {
   const { start, all } = peek(chunks);
-  if (isStoredState(start)) return restoreField(machine, maker, Buffer.concat([...all]));
+  if (isStoredState(start)) return restoreField(machine, maker, all);
   restoreSnapshot(typeof machine.restore === "function" ? machine : { restore: refuseOwnSnapshot }, all);
   return undefined;
 }
@@ -87,11 +87,11 @@ export function beginMachineRestoration(machine: GradualMachine): Restoration {
   };
 }
 
-function restoreField(machine: object, { Class, create }: Maker, bytes: Buffer): ReadState {
+function restoreField(machine: object, { Class, create }: Maker, chunks: Iterable<Uint8Array>): ReadState {
   if (!Object.hasOwn(machine, "state")) throw new RaftError("ERR_MACHINE_MODULE", KEEP_STATE);
   // Only a machine with `beginRestore` is restored after it has been used.
   const { state: initial } = (restoresGradually(machine) ? create() : machine) as SimpleStateMachine;
-  const read = loadStoredState().read(bytes, Class, initial);
+  const read = loadStoredState().read(chunks, Class, initial);
   (machine as SimpleStateMachine).state = read.state;
   loadStoredState().inherit(machine as SimpleStateMachine, read);
   return read;

@@ -5,15 +5,15 @@ import { type ListedClass, type Listing, readClasses } from "../../encoding/clas
 import { mismatchOf } from "../../encoding/classes/misfits.ts";
 import { parseClasses } from "../../encoding/classes/static-classes.ts";
 import { Classes } from "../../encoding/values/classes.ts";
-import { deserializeExactly, serializeExactly } from "../../encoding/values/exact-copy.ts";
-import { Refusal } from "../../encoding/values/refusal.ts";
+import { deserializeExactly, linesOf, prepareText } from "../../encoding/values/exact-copy.ts";
 import { versionNumber } from "../release/version-number.ts";
 import type { SimpleStateMachine } from "../state-machine.ts";
 import { freezeFields, ONLY_STATE, ownLockOf } from "./frozen-fields.ts";
 import { fillNewKeys, type Keys, outlineOf } from "./new-keys.ts";
-import { watchOriginal } from "./original-state.ts";
+import { OriginalWatch } from "./original-state.ts";
 import { findOutlineChange } from "./outline-changes.ts";
 import { SIGNATURE } from "./signature.ts";
+import { BEYOND_STATE, explained, finish } from "./state-text.ts";
 import { STORES_STATE } from "./stores-state.ts";
 
 /*
@@ -52,6 +52,8 @@ interface Demands {
 
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /^Cannot (add|define|delete|assign to read only) property/;
+/** V8's error for one member more than a Map or Set can hold. */
+const FULL = /^(Map|Set) maximum size exceeded$/;
 
 const classesByMachine = new WeakMap<object, Classes>();
 const listingsByMachine = new WeakMap<object, Listing>();
@@ -67,7 +69,7 @@ export function adopt(machine: SimpleStateMachine, Class: object, options: strin
   const classes = classesOf(Class);
   const original = machine.state;
   machine.state = copyOf(original, Class);
-  const checkOriginal = watchOriginal(original, classes);
+  const watch = new OriginalWatch(original, classes);
   const { keys, kinds, blanks } = outlineOf(machine.state, classes);
   const heads = new Map<boolean, Buffer>();
   const headOf = (migrates: boolean) => {
@@ -75,14 +77,17 @@ export function adopt(machine: SimpleStateMachine, Class: object, options: strin
     const header: Header = { version: versionNumber(machine.version), keys, shape };
     return Buffer.concat([SIGNATURE, Buffer.from(`${JSON.stringify(header)}\n`)]);
   };
+  function* piecesOf(state: unknown): Generator<Uint8Array> {
+    const lost = yield* watch.findChanged();
+    const text = yield* prepareText(state, classes, lost.size > 0 ? { onObject: (part) => lost.delete(part) } : {});
+    watch.refuse(lost);
+    yield heads.getOrInsertComputed(typeof machine.migrate === "function" || inheritsMigrate.has(machine), headOf);
+    yield* text;
+  }
   const { apply, query = refuseQuery } = machine;
   const methods = {
     [STORES_STATE]: true,
-    snapshot() {
-      checkOriginal(machine.state);
-      const migrates = typeof machine.migrate === "function" || inheritsMigrate.has(machine);
-      return [heads.getOrInsertComputed(migrates, headOf), Buffer.from(textOf(machine.state, classes))];
-    },
+    snapshot: () => explained(piecesOf(machine.state), machine.state),
     // A `restore` that is kept for old snapshots needs a new instance, and `migrate` must follow it.
     beginRestore: undefined,
     ...(query === refuseQuery && { query }),
@@ -94,7 +99,8 @@ export function adopt(machine: SimpleStateMachine, Class: object, options: strin
 /** A copy of an initial state. @throws TypeError if that cannot be stored. */
 export function copyOf(initial: unknown, Class: object): unknown {
   const classes = classesOf(Class);
-  return deserializeExactly(textOf(initial, classes, ownLockOf), classes);
+  const text = finish(explained(prepareText(initial, classes, { findLock: ownLockOf }), initial));
+  return deserializeExactly(linesOf(text), classes);
 }
 
 /** A snapshot of the field `state`, as a release has read it. */
@@ -110,10 +116,10 @@ export interface ReadState {
  * @param initial the state of a new instance, of which the result takes parts.
  * @throws Error if `static classes` is invalid, or a codec fails.
  */
-export function read(snapshot: Buffer, Class: object, initial: unknown): ReadState {
-  const { text, ...header } = split(snapshot);
+export function read(chunks: Iterable<Uint8Array>, Class: object, initial: unknown): ReadState {
+  const { header, lines } = split(chunks);
   let keyOfItem: string | undefined;
-  const state = deserializeExactly(text, classesOf(Class), (stored) => {
+  const state = deserializeExactly(lines, classesOf(Class), (stored) => {
     // flotilla 0.4.0 has filled the items of arrays, and the commands that it has logged since then rely on that.
     keyOfItem = fillNewKeys(stored, initial, header.keys, header.shape === undefined);
   });
@@ -179,7 +185,7 @@ export function findMisfit(state: unknown, Class: object, read: ReadState | unde
     found ??= unusable === undefined ? mismatchOf(instance, known) : `the state has ${unusable}`;
   };
   try {
-    textOf(state, classes);
+    finish(explained(prepareText(state, classes), state));
   } finally {
     classes.onEncoded = undefined;
   }
@@ -203,13 +209,13 @@ function listingOf(Class: { readonly classes?: unknown }): Listing {
 
 /** The state in such a snapshot, for comparisons. Instances have their fields, but not their classes. */
 export function contentOf(snapshot: Buffer): unknown {
-  return deserializeExactly(split(snapshot).text, new Classes());
+  return deserializeExactly(split([snapshot]).lines, new Classes());
 }
 
-function split(snapshot: Buffer): Header & { readonly text: string } {
-  const end = snapshot.indexOf("\n", SIGNATURE.byteLength);
-  const header: Header = JSON.parse(snapshot.toString("utf8", SIGNATURE.byteLength, end));
-  return { ...header, text: snapshot.toString("utf8", end + 1) };
+function split(chunks: Iterable<Uint8Array>): { readonly header: Header; readonly lines: Iterable<string> } {
+  // The signature is a line too.
+  const lines = linesOf(chunks).drop(1);
+  return { header: JSON.parse(lines.next().value ?? ""), lines };
 }
 
 function classesOf(Class: { readonly classes?: unknown }): Classes {
@@ -220,16 +226,7 @@ function refuseClasses(problem: string): Error {
   return new TypeError(problem);
 }
 
-/** @throws TypeError with the path of a part that cannot be stored. */
-function textOf(state: unknown, classes: Classes, findLock?: typeof ownLockOf): string {
-  try {
-    return serializeExactly(state, classes, findLock);
-  } catch (error) {
-    throw error instanceof Refusal ? error.locate(state, "state", "the state of a machine") : error;
-  }
-}
-
-/** V8's error for a change within a frozen field does not say why that is frozen. */
+/** V8's errors do not say why a field is frozen, or what to use instead of a full Map. */
 function withAdvice(apply: SimpleStateMachine["apply"]): SimpleStateMachine["apply"] {
   return (...args) => {
     try {
@@ -238,6 +235,7 @@ function withAdvice(apply: SimpleStateMachine["apply"]): SimpleStateMachine["app
       if (Error.isError(error) && FROZEN.test(error.message) && !error.message.endsWith(ONLY_STATE)) {
         error.message += `. The machine's other fields are frozen: ${ONLY_STATE}`;
       }
+      if (Error.isError(error) && FULL.test(error.message)) error.message += `. ${BEYOND_STATE}`;
       throw error;
     }
   };
