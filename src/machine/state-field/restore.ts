@@ -1,4 +1,3 @@
-import { equalBytes } from "../../base/bytes/bytes.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { constructMachine, hasReadClockOrRandom, migrationEntry, runAt } from "../clock/command-clock.ts";
 import { refuseUnfinished } from "../contract/promises.ts";
@@ -8,6 +7,7 @@ import { versionNumber } from "../release/version-number.ts";
 import type { Restoration, SimpleStateMachine } from "../state-machine.ts";
 import { loadStoredState, type Maker, makerOf } from "./instances.ts";
 import { isStoredState, SIGNATURE } from "./signature.ts";
+import { SnapshotDigest } from "./snapshot-digest.ts";
 import type { ReadState } from "./stored-state.ts";
 import { storesState } from "./stores-state.ts";
 
@@ -18,7 +18,7 @@ interface Restorable {
   restore(chunks: Iterable<Uint8Array>, version?: number): void;
 }
 
-const triedRestores = new WeakMap<object, { readonly snapshot: Uint8Array; readonly state: unknown }>();
+const triedRestores = new WeakMap<object, { readonly digest: string; readonly state: unknown }>();
 
 const KEEP_RESTORE =
   "the state machine's own snapshot() has written its stored state, and it has no restore() to read that. Keep restore(), " +
@@ -41,21 +41,23 @@ export function restoreMachine(machine: Restorable, chunks: Iterable<Uint8Array>
   }
   const tried = triedRestores.get(machine);
   triedRestores.delete(machine);
-  const snapshot = tried && Buffer.concat([...chunks]);
-  if (snapshot && equalBytes(snapshot, tried.snapshot)) {
+  // The chunks can be read only once, and are needed if they are not those of the trial.
+  const all = tried === undefined ? chunks : [...chunks];
+  if (tried !== undefined && SnapshotDigest.of(all) === tried.digest) {
     (machine as Partial<SimpleStateMachine>).state = tried.state;
     return;
   }
-  const from = restoreUnmigrated(machine, maker, snapshot ? [snapshot] : chunks)?.header.version ?? version;
+  const from = restoreUnmigrated(machine, maker, all)?.header.version ?? version;
   if (from !== undefined && storesState(machine)) migrate(machine, versionNumber(from));
 }
 
 /**
  * Lets the machine's next restore adopt the result of a trial, if it has the same snapshot. `migrate` must run once: it may
  * change a constant of its module that becomes a part of the state.
+ * @param digest the {@link SnapshotDigest} of that snapshot.
  */
-export function keepTrial(machine: object, snapshot: Uint8Array, state: unknown): void {
-  triedRestores.set(machine, { snapshot, state });
+export function keepTrial(machine: object, digest: string, state: unknown): void {
+  triedRestores.set(machine, { digest, state });
 }
 
 /**

@@ -5,6 +5,7 @@ import { versionNumber } from "../release/version-number.ts";
 import type { AnyStateMachine, SimpleStateMachine, StateMachine } from "../state-machine.ts";
 import { loadStoredState, type Maker, makerOf } from "./instances.ts";
 import { keepTrial, type Migration, migrate, restoreUnmigrated } from "./restore.ts";
+import { SnapshotDigest } from "./snapshot-digest.ts";
 import type { ReadState } from "./stored-state.ts";
 import { storesState } from "./stores-state.ts";
 
@@ -56,11 +57,11 @@ function review(
   try {
     // The restored state takes parts of this one.
     machine.state = copyOf(initial, Class);
-    const snapshot = Buffer.concat([...chunks]);
-    const read = restoreUnmigrated(machine, maker, [snapshot]);
+    const digest = new SnapshotDigest();
+    const read = restoreUnmigrated(machine, maker, digest.pass(chunks));
     const migration = migrate(machine, versionNumber(read?.header.version ?? version));
     const { state } = machine;
-    keepTrial(machine, snapshot, state);
+    keepTrial(machine, digest.finish(), state);
     machine.state = initial;
     const misreading = read && findMisreading(read, machine, Class, hashOfOptions(options));
     return {
