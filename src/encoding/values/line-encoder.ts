@@ -10,6 +10,8 @@ import type { Json, Lock, Tagged } from "./format.ts";
 const PIECE_WEIGHT = 4_096;
 /** The weight of a character of a string, or of a byte of a typed array. */
 const BYTE_WEIGHT = 1 / 32;
+/** Only long strings or typed arrays bring an object that is encoded in place beyond this weight. */
+const HEAVY_WEIGHT = 4 * PIECE_WEIGHT;
 /** The first pass writes a text up to this weight, which is about 2 MB. */
 const DRAFT_WEIGHT = 32 * PIECE_WEIGHT;
 
@@ -27,6 +29,8 @@ interface Long {
   readonly empty: Tagged;
   /** Undefined unless its members are properties. */
   readonly keys: readonly string[] | undefined;
+  /** By the position of their first member, the lines whose members are their own JSON. */
+  readonly plainLines: Map<number, { readonly count: number; readonly weight: number }>;
 }
 
 /**
@@ -105,32 +109,50 @@ export class LineEncoder extends Encoder {
     const empty = JSON.stringify({ ...tag, of });
     this.#write(() => `\n,${empty.slice(0, -2)}`);
     const rest = membersOf(container, long);
-    for (let lead = "\n"; ; lead = "\n,") {
+    for (let at = 0; ;) {
       if (this.#weight >= PIECE_WEIGHT) yield this.#takePiece();
-      const members = this.#encodeSome(rest, container, long);
+      const members = this.#takePlainLine(rest, at, long) ?? this.#encodeLine(rest, at, long);
       if (members.length === 0) break;
+      const lead = at === 0 ? "\n" : "\n,";
       this.#write(() => lead + (long.keys === undefined ? listOf(members) : members.map(propertyOf).join()));
+      at += members.length;
     }
     this.#write(() => `\n${empty.slice(-2)}`);
   }
 
-  /** Encodes members until the piece is full. A property becomes a pair, like the entry of a Map. */
-  #encodeSome(rest: Iterator<unknown>, container: object, { empty, keys }: Long): Json[] {
+  /** Encodes members until the piece is full. */
+  #encodeLine(rest: Iterator<unknown>, at: number, { empty, keys, plainLines }: Long): Json[] {
+    const hasPairs = keys !== undefined || empty.$ === "Map";
+    const before = this.#weight;
     const members: Json[] = [];
+    let isPlain = true;
+    const encode = (value: unknown) => {
+      const json = this.encode(value);
+      isPlain &&= json === value;
+      return json;
+    };
     while (this.#weight < PIECE_WEIGHT) {
       const { done, value } = rest.next();
       if (done) break;
-      const isPair = keys !== undefined || empty.$ === "Map";
-      const member = keys === undefined ? value : [value, checkProperty(container, value as string)];
-      members.push(isPair ? this.#encodePair(member as unknown[]) : this.encode(member));
+      members.push(hasPairs ? (value as unknown[]).map(encode) : encode(value));
     }
+    const weight = this.#weight - before;
+    if (isPlain && weight <= HEAVY_WEIGHT) plainLines.set(at, { count: members.length, weight });
     return members;
   }
 
-  #encodePair(pair: unknown[]): Json {
-    pair[0] = this.encode(pair[0]);
-    pair[1] = this.encode(pair[1]);
-    return pair;
+  /** The members of a line that the first pass has found plain. That holds only if none of their objects is shared. */
+  #takePlainLine(rest: Iterator<unknown>, at: number, { plainLines }: Long): Json[] | undefined {
+    const line = this.#shared.size === 0 ? plainLines.get(at) : undefined;
+    if (line === undefined) return undefined;
+    this.#weight += line.weight;
+    const members: Json[] = [];
+    while (members.length < line.count) {
+      const { done, value } = rest.next();
+      if (done) break;
+      members.push(value);
+    }
+    return members;
   }
 
   #write(text: () => string): void {
@@ -155,9 +177,9 @@ export class LineEncoder extends Encoder {
     this.#onObject?.(value);
     const before = this.#weight;
     const json = super.encodeBody(value, depth);
-    if (this.#weight - before > 4 * PIECE_WEIGHT) this.#heavy.add(value);
+    if (this.#weight - before > HEAVY_WEIGHT) this.#heavy.add(value);
     if (this.#postponed === undefined) return json;
-    this.#longs.set(value, { empty: tagOf(json), keys: this.#postponed.keys });
+    this.#longs.set(value, { empty: tagOf(json), keys: this.#postponed.keys, plainLines: new Map() });
     this.#postponed = undefined;
     return { $: "ref", of: this.#idOf(value) };
   }
@@ -193,8 +215,9 @@ export class LineEncoder extends Encoder {
   }
 }
 
+/** A property becomes a pair, like the entry of a Map. */
 function membersOf(container: object, { empty, keys }: Long): Iterator<unknown> {
-  if (keys !== undefined) return keys.values();
+  if (keys !== undefined) return keys.values().map((key) => [key, checkProperty(container, key)]);
   if (empty.$ === "Map") return Map.prototype.entries.call(container);
   return empty.$ === "Set" ? Set.prototype.values.call(container) : Array.prototype.values.call(container);
 }
