@@ -1,10 +1,10 @@
 import { types } from "node:util";
 import { unlessThrown } from "../../base/errors/thrown.ts";
 import { isObject } from "../../base/is-object.ts";
+import { runToEnd } from "../../base/run-to-end.ts";
 import type { Classes } from "../../encoding/values/classes.ts";
 import { PAUSE, prepareText } from "../../encoding/values/exact-copy.ts";
 import { pathTo } from "../../encoding/values/refusal.ts";
-import { finish } from "./state-text.ts";
 
 /*
  * An instance gets a copy of the `state` that its constructor has made. A closure may have kept the original, and what it
@@ -69,7 +69,7 @@ function partsOf(root: unknown, classes: Classes): Map<object, readonly unknown[
 function contentsOf(part: object, classes: Classes): readonly unknown[] {
   if (classes.codecOf(part, false) !== undefined) {
     // Its fields may be caches. Only a codec that gives one text twice can show a change.
-    const textOf = () => Buffer.concat([...finish(prepareText(part, classes))]).toString();
+    const textOf = () => Buffer.concat([...runToEnd(prepareText(part, classes))]).toString();
     const [text, again] = [unlessThrown(textOf), unlessThrown(textOf)];
     return text === again ? [text] : [];
   }

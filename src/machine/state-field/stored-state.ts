@@ -1,3 +1,4 @@
+import { runToEnd } from "../../base/run-to-end.ts";
 import { readInitializers } from "../../encoding/classes/constructed-fields.ts";
 import { readFields } from "../../encoding/classes/declared-fields.ts";
 import type { Constructor } from "../../encoding/classes/hidden-state.ts";
@@ -13,8 +14,8 @@ import { fillNewKeys, type Keys, outlineOf } from "./new-keys.ts";
 import { OriginalWatch } from "./original-state.ts";
 import { findOutlineChange } from "./outline-changes.ts";
 import { SIGNATURE } from "./signature.ts";
-import { BEYOND_STATE, explained, finish } from "./state-text.ts";
 import { STORES_STATE } from "./stores-state.ts";
+import { BEYOND_STATE, explained } from "./unstorable.ts";
 
 /*
  * The snapshots of a machine that has no `snapshot`. Reach this module through `loadStoredState`.
@@ -99,7 +100,7 @@ export function adopt(machine: SimpleStateMachine, Class: object, options: strin
 /** A copy of an initial state. @throws TypeError if that cannot be stored. */
 export function copyOf(initial: unknown, Class: object): unknown {
   const classes = classesOf(Class);
-  const text = finish(explained(prepareText(initial, classes, { findLock: ownLockOf }), initial));
+  const text = runToEnd(explained(prepareText(initial, classes, { findLock: ownLockOf }), initial));
   return deserializeExactly(linesOf(text), classes);
 }
 
@@ -185,7 +186,7 @@ export function findMisfit(state: unknown, Class: object, read: ReadState | unde
     found ??= unusable === undefined ? mismatchOf(instance, known) : `the state has ${unusable}`;
   };
   try {
-    finish(explained(prepareText(state, classes), state));
+    runToEnd(explained(prepareText(state, classes), state));
   } finally {
     classes.onEncoded = undefined;
   }
