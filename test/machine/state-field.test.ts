@@ -69,6 +69,39 @@ describe("the snapshot", () => {
   });
 });
 
+describe("a large state", () => {
+  const accountsOf = () => new Map<number, object>(Array.from({ length: 50_000 }, (_, id) => [id, { id }]));
+
+  it("pauses during the search for a value that cannot be stored", async () => {
+    const machine = await machineOf({});
+    machine.state = { accounts: accountsOf(), last: [[[() => {}]]] };
+    const pieces = Iterator.from(takeSnapshot(machine));
+    expect(pieces.next().value).toHaveLength(0);
+    expect(() => pieces.toArray()).toThrow("state.last[0][0][0]: a function");
+  });
+
+  it("gets new keys, also within the entries of a Map", async () => {
+    const from = await machineOf({ accounts: new Map([[7, { id: 7 }]]) });
+    from.state = { accounts: accountsOf() };
+    const to = await machineOf({ accounts: new Map([[7, { id: 7, limit: 5 }]]), total: 0 });
+    restoreMachine(to, takeSnapshot(from), 0);
+    expect(to.state).toEqual({ accounts: accountsOf().set(7, { id: 7, limit: 5 }), total: 0 });
+  });
+});
+
+describe("a trial", () => {
+  it.each([
+    ["the same snapshot in other chunks", 1, 1],
+    ["another snapshot", 2, 2],
+  ])("is followed by %s", async (_, total, migrations) => {
+    let count = 0;
+    const machine = await machineOf({ total: 0 }, { version: 1, migrate: () => void count++ });
+    const tried = await machineOf({ total: 1 });
+    reviewSnapshot(machine, () => takeSnapshot(tried), 0);
+    expect([handOver(await machineOf({ total }), machine), count]).toEqual([{ total }, migrations]);
+  });
+});
+
 describe("the constructor's own state", () => {
   it("fails the snapshot once a helper has changed it", async () => {
     const original = { ledger: { balances: new Map() } };
