@@ -27,7 +27,7 @@ export interface RequestPolicy {
   /** The limit in bytes on pending commands, and on pending queries. Further ones are refused. Default: no limit. */
   readonly maxPendingBytes?: number;
   /** Refuses commands once the cluster has begun to stop. Default: they are admitted to the end. */
-  readonly intake?: Pick<Intake, "admit" | "isClosed">;
+  readonly intake?: Pick<Intake, "admit" | "isClosed" | "hasCommands">;
 }
 
 interface ClientRequestsOptions {

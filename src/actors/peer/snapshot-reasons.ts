@@ -1,3 +1,6 @@
+import { type Costs, isCheap, isReplayLong, isReplayOverdue, isTiny } from "./snapshot-spacing.ts";
+import type { TurnFacts } from "./snapshot-turns.ts";
+
 // When a peer takes a snapshot of its own state (§7). docs/internals/architecture.md has the whole path.
 
 /** A snapshot is due when the log since the last one exceeds both this size and {@link EXPANSION_FACTOR}. */
@@ -27,6 +30,8 @@ export type ReasonToSnapshot =
   | "entries"
   | "steps"
   | "bytes"
+  /** A restart would take too long to apply that log; see snapshot-spacing.ts. */
+  | "replay"
   /** Every follower has the log that a durable state includes. */
   | "unneeded-log"
   /** No command has come for a while; see idle-snapshots.ts. */
@@ -44,14 +49,24 @@ export type ReasonToWait =
   /** The last snapshot is being sent to a live follower, which would have to begin again. */
   | "sending"
   /** The other peers may have ended because this code replays wrongly. */
-  | "no-leader";
+  | "no-leader"
+  /** The cluster is stopping, and takes a later snapshot if it needs one. */
+  | "stopping"
+  /** The state is large, so calls would wait until this leader has encoded it; see snapshot-turns.ts. */
+  | "handover"
+  /** So would the commands that this peer has accepted before its handover. */
+  | "own-calls"
+  /** Another peer is encoding its large state. */
+  | "turn";
 
 /** What has happened since the latest snapshot or attempt. */
 export interface LogFacts {
   /** The number of entries between snapshots. 0: only on request. */
   readonly every: number;
-  /** Whether no periodic snapshot is due while the log is smaller than the last snapshot. */
-  readonly isSpaced: boolean;
+  /** Undefined unless the snapshots are spaced by their costs. */
+  readonly costs: Costs | undefined;
+  /** Whether this run has accepted a command. Until then a snapshot would bar the return to the previous release. */
+  readonly hasCommands: boolean;
   /** The peer's position among the members, and their number. */
   readonly position: number;
   readonly members: number;
@@ -94,6 +109,12 @@ export interface WaitFacts {
   readonly isCatchingUp: boolean;
   readonly isSending: boolean;
   readonly hasLeader: boolean;
+  /** Whether the cluster of a machine in memory has begun to stop. */
+  readonly isStopping: boolean;
+  /** Whether commands that this peer has appended as a former leader await their results. */
+  readonly hasOwnCalls: boolean;
+  /** Undefined unless an attempt has shown that the state is large. */
+  readonly turn: TurnFacts | undefined;
   /** The size of the last state that was stored or sent. */
   readonly stateBytes: number;
   readonly log: LogFacts | undefined;
@@ -108,16 +129,19 @@ export function reasonToSnapshot({ isAwaited, isRequested, isIdle, log }: Snapsh
 
 /** The part of {@link reasonToSnapshot} that can change only when an entry is applied. */
 export function reasonInLog(facts: LogFacts): ReasonToSnapshot | undefined {
-  const { every, position, members, last, index, steps, bytes, storedBytes, durable } = facts;
+  const { every, position, members, last, index, steps, bytes, storedBytes, durable, costs } = facts;
   if (index > last) {
     if (facts.isNeeded) return "needed";
     if (durable !== undefined && storedBytes > 0 && every > 0) return "second-copy";
     if (durable?.hasOutdatedBase) return "outdated-base";
   }
-  if (every === 0 || (facts.isSpaced && bytes < storedBytes)) return undefined;
+  if (every === 0) return undefined;
   const stagger = 1 + position / members;
-  if (index >= nextSnapshot(last, every, position, members)) return "entries";
-  if (steps >= every * stagger) return "steps";
+  if (costs === undefined || isCheap(costs)) {
+    if (index >= nextSnapshot(last, every, position, members)) return "entries";
+    if (steps >= every * stagger) return "steps";
+  }
+  if (costs !== undefined && facts.hasCommands && isReplayLong(costs)) return "replay";
   if (bytes >= longLogBytes(storedBytes) * stagger) return "bytes";
   return bytes >= DURABLE_LOG_BYTES * stagger && durable?.isLogUnneeded ? "unneeded-log" : undefined;
 }
@@ -130,14 +154,30 @@ export function reasonToWait(reason: ReasonToSnapshot, facts: WaitFacts): Reason
   if (facts.isReceiving) return "receiving";
   if (facts.isCatchingUp && reason !== "requested") return "catch-up";
   if (facts.isSending && (reason === "idle" || !isOverdue(facts))) return "sending";
-  return reason === "idle" && !facts.hasLeader ? "no-leader" : undefined;
+  if (reason === "idle" && !facts.hasLeader) return "no-leader";
+  if (!isPeriodic(reason)) return undefined;
+  return facts.isStopping ? "stopping" : reasonToAwaitTurn(facts);
 }
 
-/** Whether the log has grown too long to be kept for a transfer. */
+/** The part of {@link reasonToWait} for a periodic snapshot of a large state. */
+export function reasonToAwaitTurn(facts: WaitFacts): ReasonToWait | undefined {
+  if (facts.turn === undefined || isOverdue(facts)) return undefined;
+  if (facts.turn.mayHandOver) return "handover";
+  if (facts.hasOwnCalls) return "own-calls";
+  return facts.turn.isTaken ? "turn" : undefined;
+}
+
+/** Whether only the length of the log calls for the snapshot, so that nobody waits for it. */
+export function isPeriodic(reason: ReasonToSnapshot): boolean {
+  return reason === "entries" || reason === "steps" || reason === "bytes" || reason === "replay";
+}
+
+/** Whether the log has grown too long to wait for another peer. */
 function isOverdue({ log, stateBytes }: WaitFacts): boolean {
   if (log === undefined) return false;
-  const { index, last, steps, every, bytes } = log;
-  return Math.max(index - last, steps) >= MAX_POSTPONED * every || bytes >= maxPostponedBytes(stateBytes);
+  const { index, last, steps, every, bytes, costs } = log;
+  if (bytes >= maxPostponedBytes(stateBytes) || (costs !== undefined && isReplayOverdue(costs))) return true;
+  return Math.max(index - last, steps) >= MAX_POSTPONED * every && (costs === undefined || isTiny(costs));
 }
 
 /**

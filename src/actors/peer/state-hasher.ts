@@ -109,7 +109,7 @@ export class StateHasher {
         work.hash.update(next.value);
       } while (now() < began + BUDGET_MS);
       const ended = now();
-      this.#wakeAt = ended + PAUSE_FACTOR * (ended - began);
+      this.#wakeAt = work.state.isStreamed ? ended : ended + PAUSE_FACTOR * (ended - began);
       if (ended < work.reportedAt + REPORT_EVERY_MS) return;
       work.reportedAt = ended;
       this.#request?.report({ step: "hashing" });

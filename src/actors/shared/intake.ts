@@ -19,6 +19,11 @@ export class Intake {
     return (Atomics.load(this.#word, 0) & IS_CLOSED) !== 0;
   }
 
+  /** Whether a command for the state machine was admitted. */
+  get hasCommands(): boolean {
+    return (Atomics.load(this.#word, 0) & HAS_COMMANDS) !== 0;
+  }
+
   /**
    * Call it before a leader appends a client's batch.
    * @param hasCommand whether the batch has a command for the state machine. It is asked only until one has.

@@ -6,6 +6,10 @@ import { POSITIONS, type Roster, type Slot } from "../transport/roster.ts";
 
 export const STATES = ["down", "up", "paused", "wedged", "given-up"] as const;
 export const ROLES: readonly Role[] = ["follower", "pre-candidate", "candidate", "leader"];
+const TURNS = ["none", "waiting", "encoding"] as const;
+
+/** Whether a peer waits to take a snapshot of a large state, or takes one. */
+export type Turn = (typeof TURNS)[number];
 
 /**
  * The state of a peer's thread.
@@ -73,12 +77,14 @@ const FIELD_COUNT = Object.keys(NO_REPORT).length;
  *     4 i32 version    increases with each report; the current report is in buffer `version & 1`
  *     8 i32 serial     of the slot that has the block, written by the supervisor
  *    12 i32 learner    1 or 0, written by the supervisor
- *    16     two buffers, each for one report
+ *    16 i32 turn       written by the peer
+ *    24     two buffers, each for one report
  */
 const VERSION_WORD = 1;
 const SERIAL_WORD = 2;
 const LEARNER_WORD = 3;
-const SLOTS_AT = 2;
+const TURN_WORD = 4;
+const SLOTS_AT = 3;
 const BLOCK_FLOATS = Math.ceil((SLOTS_AT + 2 * FIELD_COUNT) / 8) * 8;
 
 /** Allocates the shared memory of a status table, in which all peers are down and have not reported yet. */
@@ -154,6 +160,18 @@ export class StatusTable {
   /** Only the supervisor may call it. */
   setLearner(peer: PeerId, isLearner: boolean): void {
     Atomics.store(this.#words, 2 * this.#block(peer) + LEARNER_WORD, isLearner ? 1 : 0);
+  }
+
+  /** Only the peer's own thread may call it. */
+  setTurn(peer: PeerId, turn: Turn): void {
+    Atomics.store(this.#words, 2 * this.#block(peer) + TURN_WORD, TURNS.indexOf(turn));
+  }
+
+  /** A peer's report and its turn. Undefined unless it is up, and this thread has learnt of its slot. */
+  turnReportOf(peer: PeerId): (PeerFields & { readonly turn: Turn }) | undefined {
+    const status = this.#slots.has(peer) ? this.status(peer) : undefined;
+    if (status?.state !== "up") return undefined;
+    return { ...status, turn: TURNS[Atomics.load(this.#words, 2 * this.#block(peer) + TURN_WORD)] ?? "none" };
   }
 
   /** The last report of a peer and the state of its thread. If its block has passed to another peer, it reads as down. */

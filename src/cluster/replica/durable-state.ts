@@ -378,5 +378,7 @@ function* sessionRecords(changes: readonly SessionChange[]): Generator<KeyedReco
 export interface FrozenState {
   /** Its bytes. Only their concatenation counts. */
   readonly pieces: Iterable<Uint8Array>;
+  /** Whether commands and queries wait for its release, so that it should be read without pauses. Default false. */
+  readonly isStreamed?: boolean;
   release(): void;
 }

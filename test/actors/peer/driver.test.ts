@@ -381,22 +381,6 @@ describe("snapshots", () => {
     expect(peer.driver.raft.log.firstIndex).toBe(7);
   });
 
-  it("wait until the log is as large as the last one if they are spaced, and no longer", () => {
-    const peer = onePeer(new Recorder(), ["a"], undefined, 3, undefined, undefined, { spacesSnapshots: true });
-    const snapshotsAfter = (commands: readonly string[]) => {
-      for (const command of commands) {
-        peer.driver.request(CLIENT, propose(peer.driver.lastApplied, command));
-        do peer.driver.iterate();
-        while (peer.driver.wakeAt <= peer.time.now);
-      }
-      return peer.journal.filter((step) => step.startsWith("took")).length;
-    };
-    peer.driver.iterate();
-    expect(snapshotsAfter(["x".repeat(5_000)])).toBe(1);
-    expect(snapshotsAfter([..."abcdefg"])).toBe(1);
-    expect(snapshotsAfter(["x".repeat(5_000)])).toBe(2);
-  });
-
   it.each([
     { peers: ["a", "b"], at: 6 },
     { peers: ["b", "a"], at: 3 },

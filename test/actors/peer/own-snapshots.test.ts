@@ -43,14 +43,18 @@ describe("nextSnapshot", () => {
 
 describe("the reasons", () => {
   const QUIET: LogFacts = {
-    ...{ every: 100, isSpaced: false, position: 0, members: 3, last: 0, index: 10 },
+    ...{ every: 100, costs: undefined, hasCommands: true, position: 0, members: 3, last: 0, index: 10 },
     ...{ steps: 10, bytes: 0, storedBytes: 0, isNeeded: false, durable: undefined },
   };
   const DURABLE = { hasOutdatedBase: false, isLogUnneeded: false };
   const FREE: WaitFacts = {
     ...{ isReplayUnchecked: false, isInProgress: false, isReceiving: false, isCatchingUp: false, isSending: false },
-    ...{ hasLeader: true, stateBytes: 0, log: QUIET },
+    ...{ hasLeader: true, isStopping: false, hasOwnCalls: false, turn: undefined, stateBytes: 0, log: QUIET },
   };
+  /** The last snapshot took 20 ms, so another is cheap after a replay of 200 ms, due after 270, and overdue after 540. */
+  const replayOf = (appliedMs: number) => ({ storedBytes: 1e6, encodedMs: 18, entries: 0, appliedMs });
+  const LEADS = { mayHandOver: true, isTaken: true };
+  const FOLLOWS = { mayHandOver: false, isTaken: true };
 
   it.each<[Partial<LogFacts>, ReasonToSnapshot | undefined]>([
     [{}, undefined],
@@ -60,7 +64,15 @@ describe("the reasons", () => {
     [{ durable: { ...DURABLE, hasOutdatedBase: true } }, "outdated-base"],
     [{ index: 100 }, "entries"],
     [{ index: 100, every: 0 }, undefined],
-    [{ index: 100, isSpaced: true, storedBytes: 1 }, undefined],
+    [{ index: 100, costs: replayOf(199) }, undefined],
+    [{ steps: 100, costs: replayOf(199) }, undefined],
+    [{ index: 100, costs: replayOf(201) }, "entries"],
+    [{ index: 100, costs: { ...replayOf(0), storedBytes: 1_000 } }, "entries"],
+    [{ costs: replayOf(269) }, undefined],
+    [{ costs: replayOf(271) }, "replay"],
+    [{ costs: { ...replayOf(0), entries: 271_000 } }, "replay"],
+    [{ costs: replayOf(271), hasCommands: false }, undefined],
+    [{ costs: replayOf(0), bytes: 64 << 20 }, "bytes"],
     [{ steps: 100 }, "steps"],
     [{ bytes: 64 << 20 }, "bytes"],
     [{ bytes: 4 << 20, durable: DURABLE }, undefined],
@@ -84,6 +96,19 @@ describe("the reasons", () => {
     ["entries", { isSending: true, log: { ...QUIET, index: 1_000 } }, undefined],
     ["idle", { hasLeader: false }, "no-leader"],
     ["entries", { hasLeader: false }, undefined],
+    ["entries", { isStopping: true }, "stopping"],
+    ["requested", { isStopping: true, turn: LEADS }, undefined],
+    ["needed", { turn: LEADS }, undefined],
+    ["replay", { turn: LEADS }, "handover"],
+    ["entries", { turn: FOLLOWS, hasOwnCalls: true }, "own-calls"],
+    ["entries", { hasOwnCalls: true }, undefined],
+    ["bytes", { turn: FOLLOWS }, "turn"],
+    ["entries", { turn: { ...FOLLOWS, isTaken: false } }, undefined],
+    ["entries", { turn: LEADS, log: { ...QUIET, index: 1_000 } }, undefined],
+    ["replay", { turn: LEADS, log: { ...QUIET, index: 1_000, costs: replayOf(199) } }, "handover"],
+    ["replay", { turn: LEADS, log: { ...QUIET, index: 1_000, costs: replayOf(539) } }, "handover"],
+    ["replay", { turn: LEADS, log: { ...QUIET, costs: replayOf(541) } }, undefined],
+    ["bytes", { turn: FOLLOWS, log: { ...QUIET, bytes: 192 << 20 } }, undefined],
   ])("to wait: %s with %j gives %s", (reason, facts, wait) => {
     expect(reasonToWait(reason, { ...FREE, ...facts })).toBe(wait);
   });

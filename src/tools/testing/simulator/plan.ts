@@ -22,6 +22,15 @@ export interface LinkNoise {
   readonly ghost: number;
 }
 
+/** A large `state`, scaled down. */
+export interface LargeState {
+  /** See `SnapshotPolicy.smallPieces`. */
+  readonly smallPieces: number;
+  /** How many empty pieces a snapshot has in addition, and how long each takes. */
+  readonly pieces: number;
+  readonly pieceMs: number;
+}
+
 /** Everything that a seed determines before a run begins. All randomness during the run also derives from the seed. */
 export interface Plan {
   readonly seed: number;
@@ -55,8 +64,10 @@ export interface Plan {
   /** How many bytes of a durable state are written at a time when a snapshot replaces it. */
   readonly replaceBytes: number;
   readonly snapshotEvery: number;
-  /** See `DriverOptions.spacesSnapshots`. It applies only to the map in memory. Default: false. */
+  /** See `Settings.spacesSnapshots`. Default: false. */
   readonly spacesSnapshots?: boolean | undefined;
+  /** Makes a field `state` of any size behave like a large one. Default: only its own size counts. */
+  readonly large?: LargeState;
   readonly chunkBytes: number;
   readonly limits: {
     readonly maxMessageBytes: number;
@@ -105,6 +116,8 @@ export interface PlanOptions {
 
 /** The fraction of seeds that do so. */
 const CHANGING_SHARE = 0.4;
+/** The fraction of seeds in which a field `state` is large. */
+const LARGE_SHARE = 0.25;
 
 /** Draws a plan. Each kind of fault is enabled or not, and has its own rate (swarm testing, Groce et al., 2012). */
 export function drawPlan(
@@ -151,6 +164,7 @@ export function drawPlan(
     ownBytes: new Draw(seed, "own bytes").chance(0.4),
     replaceBytes: new Draw(seed, "replacements").pick([1, 1, 300, 1 << 20]),
     snapshotEvery,
+    ...drawLargeState(new Draw(seed, "large state")),
     chunkBytes: draw.pick([200, 1_000, 4_096, 128 << 10]),
     limits: draw.chance(0.3)
       ? DEFAULT_LIMITS
@@ -193,6 +207,12 @@ export function drawPlan(
     ],
     ...(planned && { deploy: planned.deploy }),
   };
+}
+
+function drawLargeState(draw: Draw): Pick<Plan, "large" | "spacesSnapshots"> {
+  if (!draw.chance(LARGE_SHARE)) return {};
+  const large = { smallPieces: draw.integer(1, 4), pieces: draw.pick([5, 30, 100]), pieceMs: draw.between([1, 5]) };
+  return { large, spacesSnapshots: draw.chance(0.5) };
 }
 
 /** Draws idle periods. The shortest end as the cluster falls asleep, and the longest outlast two probes. */

@@ -1,6 +1,9 @@
 import { Driver, type DriverOptions } from "../../../actors/peer/driver.ts";
+import { type SnapshotPolicy, snapshotPolicy } from "../../../actors/peer/snapshot-policy.ts";
+import type { TurnReport } from "../../../actors/peer/snapshot-turns.ts";
 import { timingOf } from "../../../actors/peer/timing.ts";
 import type { RaftFactory } from "../../../actors/recording/traced-raft.ts";
+import type { Turn } from "../../../actors/shared/status-table.ts";
 import { arrived, type Delivery, type Packet, packetOf } from "../../../actors/transport/wire.ts";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { hashSeed, seededRandom } from "../../../base/random.ts";
@@ -41,7 +44,7 @@ export interface Reports extends Pick<DriverOptions, "trace" | "onSnapshot" | "o
 }
 
 /** The environment of a process. */
-export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave" | "intake" | "spacesSnapshots"> {
+export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "beforeSave" | "intake"> {
   readonly id: string;
   readonly plan: Plan;
   /** See `RaftOptions.coldStart`. */
@@ -65,6 +68,8 @@ export interface ProcessOptions extends Pick<DriverOptions, "onWarning" | "befor
   /** Default: it traces nothing, and a failed snapshot or restore is a violation. */
   readonly reports?: Reports | undefined;
   readonly ambush?: RareCrashes | undefined;
+  /** The process of another peer, if that is up. Default: none is. */
+  readonly processOf?: (peer: string) => Process | undefined;
   /** Called before each command is applied. */
   readonly onApply?: () => void;
   /** Called before the inbox is drained into the driver. @returns a function to call afterwards. */
@@ -83,7 +88,7 @@ type InboxItem =
 export class Process implements Subject {
   readonly id: string;
   readonly incarnation: number;
-  readonly spacesSnapshots: boolean | undefined;
+  readonly snapshots: SnapshotPolicy;
   readonly image: DiskImage;
   readonly driver: Driver;
   readonly #options: ProcessOptions;
@@ -95,6 +100,7 @@ export class Process implements Subject {
   #armed: ArmedCrash | undefined;
   /** The most recent call to the state machine. */
   #call = "";
+  #turn: Turn = "none";
   isDead = false;
   current = { since: 0, began: 0 };
   /** Whether the process has lost its disk, possibly to a successor. It dies when it next needs the disk. */
@@ -114,7 +120,7 @@ export class Process implements Subject {
     const { incarnation } = store.state;
     this.id = id;
     this.image = image;
-    this.spacesSnapshots = options.spacesSnapshots;
+    this.snapshots = snapshotPolicy(plan, machine.inner, plan.large?.smallPieces);
     this.incarnation = incarnation;
     const timing = timingOf(plan);
     const share = new Draw(plan.seed, "own bytes", id).random();
@@ -171,8 +177,13 @@ export class Process implements Subject {
         this.at("before reply");
         reports?.publish(this);
       },
-      snapshotEvery: plan.snapshotEvery,
-      spacesSnapshots: options.spacesSnapshots,
+      snapshots: this.snapshots,
+      turns: {
+        publish: (turn) => {
+          this.#turn = turn;
+        },
+        reportOf: (peer) => options.processOf?.(peer)?.turnReport,
+      },
       chunkBytes: plan.chunkBytes,
       maxPendingBytes: plan.maxPendingBytes,
       onSnapshot: (info, installed) => {
@@ -200,6 +211,11 @@ export class Process implements Subject {
 
   get lastApplied(): number {
     return this.driver.lastApplied;
+  }
+
+  get turnReport(): TurnReport {
+    const { commitIndex, snapshot } = this.raft;
+    return { turn: this.#turn, commitIndex, lastApplied: this.lastApplied, snapshotIndex: snapshot?.index ?? 0 };
   }
 
   now(): number {

@@ -5,8 +5,8 @@ import type { Packet } from "../../../actors/transport/wire.ts";
 import { errorTagOf } from "../../../base/errors/error-data.ts";
 import { InvariantError, RaftError } from "../../../base/errors/errors.ts";
 import type { ChannelReply } from "../../../cluster/client/protocol.ts";
-import { isPlainMap } from "../../../cluster/replica/load-machine.ts";
 import { withCode } from "../../../machine/release/code-hash.ts";
+import { storesState } from "../../../machine/state-field/stores-state.ts";
 import type { AnyStateMachine } from "../../../machine/state-machine.ts";
 import type { Role } from "../../../raft/state.ts";
 import { MemoryDisk, MemoryStore } from "../../../storage/memory.ts";
@@ -19,7 +19,7 @@ import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
 import type { FlippedTable } from "./faults.ts";
 import { warningsAbout } from "./machine-warnings.ts";
-import type { Plan } from "./plan.ts";
+import type { LargeState, Plan } from "./plan.ts";
 import { type ArmedCrash, Process, type Reports } from "./process.ts";
 import type { RareCrashes } from "./rare-crashes.ts";
 import type { StoppedStore, Tenure } from "./release.ts";
@@ -57,6 +57,8 @@ export interface PeerOptions {
   readonly createRaft: RaftFactory | undefined;
   readonly reports: Reports | undefined;
   readonly ambush: RareCrashes;
+  /** The process of a peer that is up. */
+  readonly processOf: (peer: string) => Process | undefined;
   /** Sends a packet, which leaves at the time `at`. */
   readonly send: (packet: Packet, at: number) => void;
   readonly reply: (client: number, replies: readonly ChannelReply[], at: number) => void;
@@ -177,7 +179,9 @@ export class SimPeer {
       const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
       const inner = createMachine();
       const who = `${this.id} (incarnation ${store.state.incarnation})`;
-      const watch = (instance: AnyStateMachine) => withCode(checker.watch(instance, who, wall), code);
+      const { large } = plan;
+      const padding = large && storesState(inner) ? () => this.#padding(large) : undefined;
+      const watch = (instance: AnyStateMachine) => withCode(checker.watch(instance, who, { wall, padding }), code);
       const machine = watch(inner);
       const simulated = new SimStore(store, {
         at,
@@ -199,7 +203,6 @@ export class SimPeer {
         {
           id: this.id,
           plan,
-          spacesSnapshots: plan.spacesSnapshots && isPlainMap(inner),
           coldStart,
           store: simulated,
           machine,
@@ -217,6 +220,7 @@ export class SimPeer {
           onWarning: warningsAbout(createMachine, inner),
           beforeSave: (resume) => this.#suspendIfFaulty(process as Process, resume),
           ambush,
+          processOf: this.#options.processOf,
           onApply: () => {
             this.#elapsed += this.applyMs;
           },
@@ -237,6 +241,14 @@ export class SimPeer {
       this.wake(process, process.busyUntil);
     } catch (error) {
       this.#onError(process, error);
+    }
+  }
+
+  /** The pieces that make a state large. They have no bytes, but take time. */
+  *#padding({ pieces, pieceMs }: LargeState): Generator<Uint8Array> {
+    for (let piece = 0; piece < pieces; piece++) {
+      this.#elapsed += pieceMs;
+      yield new Uint8Array();
     }
   }
 

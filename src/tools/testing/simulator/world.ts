@@ -139,6 +139,7 @@ export class World {
         checker: this.checker,
         tenure: () => this.#tenure,
         ambush: this.#rareCrashes,
+        processOf: (other) => this.peers.find((peer) => peer.id === other && !peer.isPaused)?.process,
         draw: new Draw(plan.seed, "peer", id),
         createRaft: watcher === undefined ? createRaft : this.#watched(id, watcher, createRaft),
         reports: supervision?.reportsOf(id),

@@ -29,6 +29,7 @@ import { Stickiness } from "./stickiness.ts";
 import { nameOf, type Subject } from "./subject.ts";
 import { Transfers } from "./transfers.ts";
 import { reportingTo, Violation } from "./violation.ts";
+import type { WatchOptions } from "./watched.ts";
 
 /** All checks that run during a simulation. They report each violation before they throw it, since it may be caught. */
 export class Checker {
@@ -96,8 +97,8 @@ export class Checker {
   }
 
   /** Wraps a replica's machine, to compare it with all others. @param wall see `WatchOptions`. */
-  watch(machine: AnyStateMachine, who: string, wall?: () => number): WatchedMachine {
-    return this.#states.watch(machine, who, { wall });
+  watch(machine: AnyStateMachine, who: string, options: WatchOptions = {}): WatchedMachine {
+    return this.#states.watch(machine, who, options);
   }
 
   /** Checks a process. Must be called after anything that may have changed its visible state. */

@@ -1,3 +1,4 @@
+import type { SnapshotPolicy } from "../../../../actors/peer/snapshot-policy.ts";
 import type { PeerId } from "../../../../raft/message.ts";
 import type { Raft } from "../../../../raft/raft.ts";
 import type { DiskImage } from "./disk-image.ts";
@@ -24,8 +25,7 @@ export interface Subject {
   >;
   readonly lastApplied: number;
   readonly driver?: { readonly keepsLog: boolean };
-  /** See `DriverOptions.spacesSnapshots`. */
-  readonly spacesSnapshots?: boolean | undefined;
+  readonly snapshots?: Pick<SnapshotPolicy, "isSpaced">;
   /** The current or last loop iteration. `since` is when its first input arrived, by the process's clock. */
   readonly current: { readonly since: number };
   /** The time on the process's clock. */
