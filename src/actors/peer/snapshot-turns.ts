@@ -44,6 +44,7 @@ export class SnapshotTurns {
   readonly #board: TurnBoard | undefined;
   #turn: Turn = "none";
   #handovers = 0;
+  #isTransferring = false;
 
   /** @param board undefined if this peer sees no other. */
   constructor(id: PeerId, raft: TurnRaft, board: TurnBoard | undefined) {
@@ -74,7 +75,10 @@ export class SnapshotTurns {
 
   /** Begins a transfer, if a successor is ready. @returns whether it did. */
   handOver(now: number): boolean {
-    if (this.#raft.transferTarget !== undefined) return false;
+    // The commands that waited for a failed transfer get one iteration before the next.
+    const wasTransferring = this.#isTransferring;
+    this.#isTransferring = this.#raft.transferTarget !== undefined;
+    if (this.#isTransferring || wasTransferring) return false;
     const successor = this.#freeVoters(now).find(({ lastApplied, commitIndex }) => lastApplied === commitIndex);
     if (successor === undefined) return false;
     this.#handovers++;

@@ -117,11 +117,13 @@ describe("the leader of a large state", () => {
     const peer = leader();
     peer.others["c"] = { ...FREE, snapshotIndex: 1 };
     peer.commit(4);
+    peer.step();
     expect(peer.driver.raft.transferTarget).toBe("c");
     expect(peer.journal).toContain("TimeoutNow to c");
     expect([peer.own.turn, peer.snapshots(), peer.machine.read]).toEqual(["waiting", [], 4]);
 
     peer.deliver("c", { type: "RequestVote", term: 2, lastLogIndex: 6, lastLogTerm: 1, isTransfer: true });
+    peer.step();
     peer.settle();
     expect([peer.own.turn, peer.snapshots()]).toEqual(["none", [6]]);
   });
