@@ -2,11 +2,14 @@
  * A snapshot costs by the size of the state, and saves a restart the replay of the log, which costs by the work of its
  * commands. No count of entries or bytes suits all machines, so a peer measures both in milliseconds.
  *
- * Invariant: a snapshot is due once a replay would take `SHORT_REPLAY_MS` longer than the last snapshot did. A restart
- * then takes about twice as long as loading the state, whatever the commands cost.
+ * Invariant: a snapshot is due once a replay would take less than a second longer than the last snapshot did. So a
+ * restart takes about twice as long as loading the state, whatever the commands cost.
  */
 
-const SHORT_REPLAY_MS = 250;
+/** That excess is this multiple of the snapshot's duration, within these bounds. */
+const EXCESS_FACTOR = 2;
+const MIN_EXCESS_MS = 250;
+const MAX_EXCESS_MS = 750;
 /** Before that, a snapshot is worth taking only if the replay would take this many times as long. */
 const CHEAP_FACTOR = 10;
 /** A smaller snapshot is always worth taking, so that timing does not decide when a small state is stored. */
@@ -48,7 +51,8 @@ export function isReplayOverdue(costs: Costs): boolean {
 }
 
 function longestReplayMs(costs: Costs): number {
-  return snapshotMs(costs) + SHORT_REPLAY_MS;
+  const ms = snapshotMs(costs);
+  return ms + Math.max(MIN_EXCESS_MS, Math.min(MAX_EXCESS_MS, EXCESS_FACTOR * ms));
 }
 
 function snapshotMs({ encodedMs, storedBytes }: Costs): number {
