@@ -113,6 +113,13 @@ describe("a large value", () => {
     expect(describeValue(read(Buffer.concat(pieces).toString())) === describeValue(value)).toBe(true);
   });
 
+  it("of a few long strings is not written before its pieces are read", () => {
+    const files = listOf(40, () => "x".repeat(150_000));
+    const pieces = runToEnd(prepareText({ files }, classes));
+    files[39] = "last";
+    expect(Buffer.concat([...pieces]).includes("last")).toBe(true);
+  });
+
   it("is checked with pauses, and can be abandoned at any step", () => {
     const value = new Map(entries());
     const expected = textOf(value);

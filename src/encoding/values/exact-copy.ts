@@ -37,8 +37,8 @@ export function* prepareText(
   for (const piece of encoder.pass()) if (draft.push(piece) > 1) yield PAUSE;
   if (encoder.isDraftValid) return draft.values().map(bytesOf);
   const pieces = encoder.pass().map(bytesOf);
-  // A value of one piece is encoded without any pause, so nothing can change it meanwhile.
-  return draft.length === 1 ? pieces.toArray() : pieces;
+  // A small value is encoded without any pause, so nothing can change it meanwhile.
+  return encoder.isSmall ? pieces.toArray() : pieces;
 }
 
 function bytesOf(piece: string): Uint8Array {

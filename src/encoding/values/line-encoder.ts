@@ -66,7 +66,12 @@ export class LineEncoder extends Encoder {
 
   /** Whether the pieces of the first pass are the text, so that no second one is needed. */
   get isDraftValid(): boolean {
-    return this.#shared.size === 0 && this.#pastWeight <= DRAFT_WEIGHT;
+    return this.#shared.size === 0 && this.#pastWeight + this.#weight <= DRAFT_WEIGHT;
+  }
+
+  /** Whether the whole value has had the weight of at most one piece in the first pass. */
+  get isSmall(): boolean {
+    return this.#pastWeight <= PIECE_WEIGHT;
   }
 
   /**
