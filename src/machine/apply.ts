@@ -5,6 +5,7 @@ import type { Applied } from "./applied.ts";
 import { beginCommand, endCommand } from "./clock/command-clock.ts";
 import { dropPromise, promiseMessage } from "./contract/promises.ts";
 import type { ApplyContext, StateMachine } from "./state-machine.ts";
+import { applierOf } from "./sweeps.ts";
 import { toThrown } from "./to-thrown.ts";
 
 export type { Applied, Thrown } from "./applied.ts";
@@ -37,7 +38,7 @@ export function applyCommand(
 ): Applied {
   beginCommand(context);
   try {
-    const result = machine.apply(command, context);
+    const result = applierOf(machine, command).apply(command, context);
     return isObject(result) ? unlessPromise(result, "apply") : { result, threw: undefined };
   } catch (error) {
     if (Error.isError(error) && CANNOT_APPLY in error) throw new CannotApply(error.message, errorTagOf(error));

@@ -166,6 +166,11 @@ export class OwnPeers implements Backend, PeerBackend {
     return !this.client.isStopped && this.#fence.isOpen;
   }
 
+  /** It sweeps for the attached processes too. */
+  get sweeps(): boolean {
+    return !this.#options.isReadOnly;
+  }
+
   get tracesStop(): boolean {
     return this.#options.trace !== false;
   }

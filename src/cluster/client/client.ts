@@ -38,6 +38,7 @@ import type { Restarts } from "./restarts.ts";
 import { Session } from "./session.ts";
 import type { LocalMap, SessionHost, SessionOptions } from "./session-options.ts";
 import type { StallCause } from "./stall-cause.ts";
+import { Sweeper } from "./sweeper.ts";
 import { Watch } from "./watch.ts";
 import { WatchRounds } from "./watch-rounds.ts";
 
@@ -54,6 +55,8 @@ export interface Backend extends ProposerEvents {
   hasMap?(): boolean;
   /** See `SessionHost.localMap`. */
   localMap?(): LocalMap | undefined;
+  /** Whether this client removes the expired keys of a map. Default: false. */
+  readonly sweeps?: boolean;
   /** Replaces the real delay of `SessionHost.pause`. */
   pause?(ms: number, signal: AbortSignal): Promise<void>;
   /** Replaces the timer with which an alarm waits, where time may be skipped and the clock is set only by a fault. */
@@ -125,6 +128,7 @@ export class Client implements SessionHost {
   readonly feed: EventFeed;
   readonly watches: WatchRounds;
   readonly #alarms = new Set<Alarm>();
+  #sweeper: Sweeper | undefined;
   readonly #backend: Backend;
   #kind: StateMachineKind;
   #isForMap: boolean;
@@ -149,7 +153,14 @@ export class Client implements SessionHost {
     this.drawOwner = options.drawOwner ?? (() => randomInt(2 ** 48 - 1));
     this.feed = new EventFeed(options.peers, clock.now, (count) => backend.onWatchers?.(count));
     this.watches = new WatchRounds(this.proposer, options.retryMs, options.maxPendingBytes, () => this.givenUpCause);
-    this.proposer.onDisconnect = () => this.watches.onDisconnect();
+    this.proposer.onDisconnect = () => {
+      this.watches.onDisconnect();
+      this.#sweeper?.onDisconnect();
+    };
+    this.proposer.onDeadline = () => {
+      const { proposer, retryMs, warn } = this;
+      if (backend.sweeps) this.#sweeper ??= new Sweeper({ proposer, retryMs, warn, timer: backend.alarmTimer });
+    };
     this.#backend = backend;
     this.#kind = kindOf(options.machine);
     this.#isForMap = hasMap([this.#kind]);
@@ -203,6 +214,7 @@ export class Client implements SessionHost {
   /** The wall clock has been set, so the time of an alarm may have come. */
   onClockSet(): void {
     for (const alarm of this.#alarms) alarm.onClockSet();
+    this.#sweeper?.onClockSet();
   }
 
   /** Resolves when the backend has closed, with the failure that has ended it, if any. */

@@ -119,6 +119,8 @@ export class Proposer implements ChannelOwner, FaultsOwner {
   readonly writes: LaterWrites;
   /** Called after a channel has closed, and after {@link end}. */
   onDisconnect: (() => void) | undefined;
+  /** Called for each report that a key of the map has had a deadline. */
+  onDeadline: (() => void) | undefined;
   /** `Channel.aheadMs` as of the result that is being delivered. */
   aheadMs = 0;
   /** Once a fault is set, all requests and replies pass through it. */
@@ -338,6 +340,7 @@ export class Proposer implements ChannelOwner, FaultsOwner {
       this.#sleepers.onReport(channel, report.quiescentAt);
       this.#follow(this.#leaders.onView(channel, report.term, report.leader));
     }
+    if (report.kind === "leader" && report.hasMetDeadline) this.onDeadline?.();
   }
 
   onFirstAnswer(index: number): void {

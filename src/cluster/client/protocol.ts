@@ -85,6 +85,8 @@ export type ChannelReply =
       readonly applied?: number;
       /** Set if the peer is the leader: the end of its log. */
       readonly lastIndex?: number;
+      /** Set once a key of the peer's map has had a deadline. */
+      readonly hasMetDeadline?: true;
       /** Set if only these indexes are new. */
       readonly isRepeat?: true;
       /** Only for a guest: the id of its query that each peer's state machine is running. */

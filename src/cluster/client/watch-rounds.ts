@@ -50,6 +50,7 @@ export class WatchRounds {
   readonly #proposer: Proposer;
   readonly #options: CallOptions;
   readonly #givenUpCause: () => StallCause;
+  readonly #minPauseMs: number;
   /** The least recently answered comes first, so an overloaded peer refuses none of them forever. */
   readonly waiting = new Set<Watched>();
   #epoch = 0;
@@ -70,8 +71,16 @@ export class WatchRounds {
   /**
    * @param retryMs see `CallOptions.retryMs`.
    * @param givenUpCause see `Backend.givenUpCause`.
+   * @param minPauseMs the shortest pause after a round.
    */
-  constructor(proposer: Proposer, retryMs: number, maxPendingBytes: number, givenUpCause: () => StallCause) {
+  constructor(
+    proposer: Proposer,
+    retryMs: number,
+    maxPendingBytes: number,
+    givenUpCause: () => StallCause,
+    minPauseMs = 0,
+  ) {
+    this.#minPauseMs = minPauseMs;
     this.#givenUpCause = givenUpCause;
     this.#room = maxPendingBytes / 4;
     this.#proposer = proposer;
@@ -166,7 +175,8 @@ export class WatchRounds {
     const onDone = () => {
       if (--unanswered > 0) return;
       this.#isInRound = false;
-      this.#pause(Math.min(PAUSE.longestMs, PAUSE.factor * (clock.now() - began)));
+      const pauseMs = Math.min(PAUSE.longestMs, PAUSE.factor * (clock.now() - began));
+      this.#pause(Math.max(this.#minPauseMs, pauseMs));
     };
     this.#isInRound = true;
     for (const watched of stale) this.#ask(watched, onDone);

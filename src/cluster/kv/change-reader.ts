@@ -15,6 +15,9 @@ const RETRY_DELAY_MS = 20;
 /** Once one peer lacks some of the changes, the others get this many rounds of queries for each of them. */
 const MAX_MISSES = 5;
 
+/** A query that reads no key, for the index of its answer. */
+const NOTHING = { op: "changes", after: Number.MAX_SAFE_INTEGER } as const;
+
 /** The errors that end a watch. It retries after any other. */
 const FATAL_CODES: readonly RaftErrorCode[] = [
   "ERR_STOPPED",
@@ -26,10 +29,7 @@ const FATAL_CODES: readonly RaftErrorCode[] = [
 
 /** What a reader needs from its client. */
 export interface ChangeSource {
-  readonly session: Pick<
-    Session,
-    "read" | "peek" | "propose" | "wall" | "observe" | "lastSeen" | "writes" | "reachesLeader" | "generation"
-  >;
+  readonly session: Pick<Session, "read" | "peek" | "observe" | "lastSeen" | "writes" | "reachesLeader" | "generation">;
   /** The restarts of a host's replica. */
   readonly restarts?: Restarts | undefined;
   /** The peers that the watch may query now. */
@@ -58,8 +58,6 @@ export interface Found {
  * applied only committed entries. Its answer says up to which entry the changes are complete, and the next query waits
  * at a peer until that peer has applied the following entry. So the watch neither misses nor repeats a change, whichever
  * peers answer.
- *
- * Only a command makes a key expire. So a reader that is waiting when a deadline comes proposes a sweep.
  */
 export class ChangeReader {
   readonly #source: ChangeSource;
@@ -142,7 +140,7 @@ export class ChangeReader {
   /** The progress after all entries that are committed now; undefined if the watch has ended. */
   async present(): Promise<WatchProgress | undefined> {
     while (!this.isOver) {
-      const found = await this.#query({ op: "size" }, {});
+      const found = await this.#query(NOTHING, {});
       if (typeof found === "object") return { after: found.index, told: 0 };
     }
     return undefined;
@@ -163,12 +161,13 @@ export class ChangeReader {
       const peer = via[attempt % via.length];
       if (peer === undefined) return;
       // The first attempt goes to any peer that is running.
-      const applied = await this.#query(
-        { op: "size" },
-        { timeoutMs: PEER_TIMEOUT_MS, via: attempt === 0 ? via : [peer], consistency: "local" },
-      );
+      const applied = await this.#query(NOTHING, {
+        timeoutMs: PEER_TIMEOUT_MS,
+        via: attempt === 0 ? via : [peer],
+        consistency: "local",
+      });
       if (typeof applied === "object" && applied.index >= index) return;
-      const committed = await this.#query({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS });
+      const committed = await this.#query(NOTHING, { timeoutMs: PEER_TIMEOUT_MS });
       if (typeof committed !== "object") continue;
       if (committed.index >= index) return;
       throw unknownPosition(
@@ -186,7 +185,7 @@ export class ChangeReader {
   async #checkKept(index: number, isAnswered: boolean): Promise<void> {
     const { restarts } = this.#source;
     if (restarts === undefined) return;
-    if (!isAnswered) await this.#query({ op: "size" }, { timeoutMs: PEER_TIMEOUT_MS, consistency: "local" });
+    if (!isAnswered) await this.#query(NOTHING, { timeoutMs: PEER_TIMEOUT_MS, consistency: "local" });
     const kept = restarts.keptSince(this.#checkedAt);
     this.#checkedAt = restarts.count;
     if (kept >= index || this.isOver) return;
@@ -201,12 +200,11 @@ export class ChangeReader {
    * Waits for an answer with the changes after the given progress. Resolves with undefined if the watch has ended.
    * @throws RaftError `ERR_COMPACTED` if no reachable peer has all of these changes.
    */
-  async find({ after, told, firstDeadline }: WatchProgress, wanted: Wanted): Promise<Found | undefined> {
+  async find({ after, told }: WatchProgress, wanted: Wanted): Promise<Found | undefined> {
     const checkedAt = this.#checkedAt;
     /** The peers that lack some of the changes, with the first index from which each has them all. */
     const lacking = new Map<PeerId, number>();
     const query = { op: "changes", after, told, ...wanted } as const;
-    let deadline = firstDeadline;
     const race = new AbortController();
     const endRace = () => race.abort();
     whenAborted(this.#ended.signal, endRace);
@@ -220,18 +218,13 @@ export class ChangeReader {
           throw compacted(after, Math.min(...lacking.values()));
         const asked = this.#source.session.reachesLeader && !leaderLacks ? [undefined] : peers;
         if (asked.length === 0) return undefined;
-        const timeoutMs = this.#sweepIfDue(deadline);
-        const wait = { timeoutMs, minIndex: after + 1, consistency: "local" } as const;
+        const wait = { timeoutMs: PEER_TIMEOUT_MS, minIndex: after + 1, consistency: "local" } as const;
         let complete: Found | undefined;
         const ask = async (peer: PeerId | undefined) => {
           const found = await this.#query<KeyValueChanges>(query, peer ? { ...wait, via: [peer] } : wait, race.signal);
           if (typeof found !== "object") return found;
           const { answer, index } = found;
-          const end = {
-            after: answer.upTo ?? Math.max(after, index),
-            told: answer.told ?? 0,
-            firstDeadline: deadlineIn(answer),
-          };
+          const end = { after: answer.upTo ?? Math.max(after, index), told: answer.told ?? 0 };
           if (answer.firstIndex <= after + 1) complete = { answer, end, index };
           else if (peer === undefined) leaderLacks = true;
           else lacking.set(peer, answer.firstIndex);
@@ -244,34 +237,11 @@ export class ChangeReader {
         if (isInTrouble && this.#isFork) return undefined;
         if (complete !== undefined) return complete;
         if (lacking.size > 0 && !codes.includes("ERR_OVERLOADED")) misses++;
-        // An idle cluster sends no answer that would tell the deadline.
-        if (codes.includes("ERR_TIMEOUT") && this.session.reachesLeader) deadline ??= await this.#askDeadline(after);
       }
       return undefined;
     } finally {
       forgetAbort(this.#ended.signal, endRace);
     }
-  }
-
-  /**
-   * Proposes a sweep if the deadline has come. Its log entry answers the waiting query, and the next attempt repeats one that
-   * has failed.
-   * @returns how long the next query may wait, in milliseconds.
-   */
-  #sweepIfDue(deadline = Number.POSITIVE_INFINITY): number {
-    if (deadline === Number.POSITIVE_INFINITY) return PEER_TIMEOUT_MS;
-    const leftMs = deadline - this.session.wall();
-    if (leftMs > 0) return Math.min(Math.ceil(leftMs), PEER_TIMEOUT_MS);
-    this.session.propose({ op: "sweep" }, { timeoutMs: PEER_TIMEOUT_MS }).catch(() => {});
-    return PEER_TIMEOUT_MS;
-  }
-
-  /** See `WatchProgress.firstDeadline`. Undefined unless a peer that has applied this entry answers. */
-  async #askDeadline(minIndex: number): Promise<number | undefined> {
-    const query = { op: "changes", after: Number.MAX_SAFE_INTEGER } as const;
-    const wait = { timeoutMs: PEER_TIMEOUT_MS, minIndex, consistency: "local" } as const;
-    const found = await this.#query<KeyValueChanges>(query, wait);
-    return typeof found === "object" ? deadlineIn(found.answer) : undefined;
   }
 
   /**
@@ -299,10 +269,6 @@ export class ChangeReader {
   #pause(signal: AbortSignal): Promise<void> {
     return this.#source.pause?.(RETRY_DELAY_MS, signal) ?? delay(RETRY_DELAY_MS);
   }
-}
-
-function deadlineIn({ firstDeadline = Number.POSITIVE_INFINITY }: KeyValueChanges): number {
-  return firstDeadline;
 }
 
 /** The error for an `after` that is not in this cluster's log. */

@@ -9,8 +9,6 @@ import { invalidOption } from "../../base/options/invalid-option.ts";
 export interface WatchProgress {
   readonly after: number;
   readonly told: number;
-  /** Unless a later entry changes that, no key expires before this time. Missing if it is not known. */
-  readonly firstDeadline?: number;
 }
 
 /** The progress after the first `told` changes of log entry `index`, or after all of them if `told` is 0. */

@@ -16,6 +16,7 @@ import { type Declaration, declarationOf } from "../../machine/release/versions.
 import type { SessionChange, Sessions } from "../../machine/sessions.ts";
 import { isStackOverflow } from "../../machine/stack-overflow.ts";
 import type { ApplyContext, DurableStateMachine, StateReader, StateWriter } from "../../machine/state-machine.ts";
+import { applierOf, SWEEP_TIMER, type SweepTimer, sweepTimerOf } from "../../machine/sweeps.ts";
 import type { AppliedState, GradualTable, MachineChange } from "../../storage/store.ts";
 import { corrupt } from "../../storage/tables/codec.ts";
 import type { FrozenTable, KeyedRecord, KeyRange } from "../../storage/tables/records.ts";
@@ -93,11 +94,17 @@ export class DurableState {
   }
 
   apply(command: unknown, context: ApplyContext): unknown {
-    return this.#run(() => this.#overlay.change((state) => this.#machine.apply(command, context, state), isSettled));
+    const machine = applierOf(this.#machine, command);
+    return this.#run(() => this.#overlay.change((state) => machine.apply(command, context, state), isSettled));
   }
 
   query(query: unknown): unknown {
     return this.#run(() => this.#machine.query(query, this.#overlay.reader));
+  }
+
+  get [SWEEP_TIMER](): SweepTimer | undefined {
+    const timer = sweepTimerOf(this.#machine);
+    return timer && (() => this.#run(() => timer(this.#overlay.reader)) as number);
   }
 
   /** Calls the state machine. An error from before the call is not the state machine's. */

@@ -45,6 +45,12 @@ export function kindOfMapClass(Class: AnyClass): MapClass["kind"] | undefined {
   return isIntact ? noted.kind : undefined;
 }
 
+/** The methods of the built-in map that a machine is or extends, without those of a subclass. Undefined for any other. */
+export function builtInMapOf(machine: object): Record<"apply" | "query", (...input: unknown[]) => unknown> | undefined {
+  const members = (Object.getPrototypeOf(machine)?.constructor as AnyClass | undefined)?.[MAP_CLASS]?.members;
+  return members && { apply: members["apply"]?.value.bind(machine), query: members["query"]?.value.bind(machine) };
+}
+
 /** The {@link kindOfMapClass} of each module that this thread has loaded as a state machine. */
 const exportedMaps = new Map<string, StateMachineKind | undefined>();
 

@@ -8,6 +8,7 @@ import { SESSION_HEADER_BYTES } from "../sessions.ts";
 import { storesState } from "../state-field/stores-state.ts";
 import { describeUnstoredState } from "../state-field/unstored-state.ts";
 import type { AnyStateMachine } from "../state-machine.ts";
+import { holdsOwnSweep } from "../sweeps.ts";
 import { codeOf } from "./code-hash.ts";
 import { type MachineNames, namesOf } from "./names.ts";
 import { versionNumber } from "./version-number.ts";
@@ -179,12 +180,12 @@ export function markIn(batch: Batch): ReturnType<typeof readVersionMark> {
   return entries.next() && entries.kind === EntryKind.noop ? readVersionMark(entries) : undefined;
 }
 
-/** The last entry of the batch that is for the state machine, which those that manage a session are not. 0 if none is. */
+/** The last command of the app in the batch; 0 if it has none. Neither a session's upkeep nor the cluster's sweep is one. */
 export function lastCommandIn(batch: Batch): number {
   let last = 0;
   for (const entries = new EntryReader(batch, batch.firstIndex); entries.next();) {
     const { kind, start, end } = entries;
-    const isCommand = kind === EntryKind.command;
+    const isCommand = kind === EntryKind.command && !holdsOwnSweep(entries);
     if (isCommand || (kind === EntryKind.sessionCommand && end - start > SESSION_HEADER_BYTES)) last = entries.index;
   }
   return last;

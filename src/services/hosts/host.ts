@@ -79,6 +79,7 @@ export class Host extends BaseEngine implements Engine {
     const restarts = new Restarts();
     const backend: Backend = {
       restarts,
+      sweeps: true,
       identity: () => ({ id: this.cluster }),
       onFirstAnswer: (index) => restarts.add(index),
       onApplied: (peer, incarnation, entries) => client.publish({ type: "applied", peer, incarnation, entries }),

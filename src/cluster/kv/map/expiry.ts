@@ -6,7 +6,8 @@ import { removeCell } from "./cells.ts";
  *
  * A command treats the keys that are due at its time as absent. Once it has succeeded, it removes a few of them, in the
  * order of their deadlines. If more remain, it stores its time as `expiredAt`, and queries hide what was due by then. A
- * query reads no clock: a client that meets a deadline which has passed proposes a `sweep`, and asks again.
+ * query reads no clock. The cluster proposes a `sweep` soon after each deadline; see client/sweeper.ts. A `KvClient` that
+ * meets a deadline which has passed does not wait for that: it proposes one itself, and asks again.
  *
  * Invariant: a key that one command has treated as absent is absent for all later commands and queries.
  */
@@ -15,6 +16,9 @@ import { removeCell } from "./cells.ts";
 export const REMOVED_BY_COMMAND = 2;
 /** A `sweep` removes this many. */
 export const REMOVED_BY_SWEEP = 256;
+
+/** The cluster sweeps at multiples of this many milliseconds, so that close deadlines share one entry of the log. */
+const SWEEP_EVERY_MS = 100;
 
 /** Enough hexadecimal digits for any safe integer. */
 const DEADLINE_DIGITS = 14;
@@ -38,6 +42,11 @@ export function removeDue(cells: Cells & Expiring, writer: WritableCells, time: 
   for (const { key } of due) removeCell(writer, key, writer.get(key)?.version ?? 0);
   cells.firstDeadline = first[due.length]?.expiresAt ?? Number.POSITIVE_INFINITY;
   if (cells.firstDeadline <= time) cells.expiredAt = time;
+}
+
+/** When the cluster should sweep next; Infinity if no key has a deadline. */
+export function nextSweep({ firstDeadline }: Cells): number {
+  return Math.ceil(firstDeadline / SWEEP_EVERY_MS) * SWEEP_EVERY_MS;
 }
 
 /** The fields of {@link Cells} that only {@link removeDue} assigns. */

@@ -1,13 +1,24 @@
 import { createHash } from "node:crypto";
 import { inspect } from "node:util";
 import { isEqual } from "../../../base/is-equal.ts";
+import { runningEntry } from "../../../machine/clock/command-clock.ts";
 import { decodeWithin, packTransient } from "../../../machine/codec/codec.ts";
 import { joinRows, type RowPlace } from "../../../machine/codec/rows.ts";
 import { isFirstEdition, isSinceThirdEdition } from "../../../machine/release/edition.ts";
 import { replicaLocal } from "../../../machine/replica-local.ts";
+import { isOwnSweep, NEXT_SWEEP } from "../../../machine/sweeps.ts";
 import { type Cell, type Cells, entryWith, removeCell, type WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
-import { type Expiring, LiveCells, REMOVED_BY_COMMAND, REMOVED_BY_SWEEP, removeDue, visibleCells } from "./expiry.ts";
+import {
+  type Expiring,
+  isDue,
+  LiveCells,
+  nextSweep,
+  REMOVED_BY_COMMAND,
+  REMOVED_BY_SWEEP,
+  removeDue,
+  visibleCells,
+} from "./expiry.ts";
 import { packRow } from "./key-value-row.ts";
 import {
   type CompareAndSwapResult,
@@ -67,8 +78,9 @@ export function execute(
   const result = run(live, command, time);
   live.recordDueVersion();
   removeDue(cells, tracked, time, command.op === "sweep" ? REMOVED_BY_SWEEP : REMOVED_BY_COMMAND + tracked.writes);
-  if (cells.firstDeadline <= time) execution.counters?.addExpiry();
-  return result;
+  const hasBacklog = cells.firstDeadline <= time;
+  if (hasBacklog) execution.counters?.addExpiry();
+  return isOwnSweep(command) ? hasBacklog : result;
 }
 
 function run(cells: WritableCells, command: KeyValueCommand, time: number): KeyValueResult {
@@ -113,7 +125,8 @@ class TrackedCells implements WritableCells {
 }
 
 /** Answers a query. @param history the latest changes, for `changes` queries. */
-export function answer(all: Cells, query: KeyValueQuery, history: ChangeHistory): KeyValueAnswer {
+export function answer(all: Cells, query: KeyValueQuery | typeof NEXT_SWEEP, history: ChangeHistory): KeyValueAnswer {
+  if (query === NEXT_SWEEP) return nextSweep(all);
   if (typeof query !== "object" || query === null) throw new Error(`expected a query, got ${inspect(query)}`);
   const cells = visibleCells(all);
   switch (query.op) {
@@ -122,10 +135,9 @@ export function answer(all: Cells, query: KeyValueQuery, history: ChangeHistory)
     case "entry":
       return entryAt(cells, checkKey(query).key);
     case "keys":
-      checkText("keys", "prefix", query.prefix);
-      return Array.from(beginningWith(cells, query.prefix ?? "", query.prefix ?? ""), ({ key }) => key);
+      return keys(all, query);
     case "scan":
-      return scan(cells, query);
+      return scan(all, query);
     case "changes": {
       const { after, told, key, prefix = "" } = query;
       if (!Number.isInteger(after)) throw new Error(`changes: after: expected an index, got ${inspect(after)}`);
@@ -255,6 +267,17 @@ function transact(
   return { ok: true, results, conflict: undefined };
 }
 
+/** @param cells with the hidden keys, so that the walk ends with the prefix. */
+function keys(cells: Cells, { prefix = "" }: { readonly prefix?: string }): string[] {
+  checkText("keys", "prefix", prefix);
+  const { expiredAt } = cells;
+  return beginningWith(cells, prefix, prefix)
+    .filter((cell) => !isDue(cell, expiredAt))
+    .map(({ key }) => key)
+    .toArray();
+}
+
+/** @param cells with the hidden keys, so that the walk ends with the range or the page. */
 function scan(cells: Cells, range: KeyValueRange): KeyValuePage {
   const { prefix = "", from = "", to } = range;
   const pageSize = pageSizeOf(range);
@@ -263,17 +286,29 @@ function scan(cells: Cells, range: KeyValueRange): KeyValuePage {
   }
   for (const [name, value] of Object.entries({ prefix, from, to })) checkText("scan", name, value);
   const entries: KeyValueEntry[] = [];
+  const { expiredAt } = cells;
+  let hiddenLeft = maxHidden();
   let bytes = 0;
   // biome-ignore lint/complexity/useMathMinMax: these are strings, for which `Math.max` gives NaN.
   for (const cell of beginningWith(cells, from > prefix ? from : prefix, prefix)) {
     const { key } = cell;
     if (to !== undefined && key >= to) break;
+    if (isDue(cell, expiredAt)) {
+      if (hiddenLeft-- === 0) return { entries, next: key };
+      continue;
+    }
     if (entries.length >= pageSize || bytes > LISTING_BYTES) return { entries, next: key };
     const entry = entryOf(cell);
     entries.push(entry);
     bytes += key.length + sizeOf(entry.value);
   }
   return { entries, next: undefined };
+}
+
+/** How many hidden keys a page may skip. Within a command there is no limit, since a logged one must get the same page. */
+function maxHidden(): number {
+  const isInCommand = (runningEntry()?.index ?? -1) >= 0;
+  return isInCommand ? Number.POSITIVE_INFINITY : MAX_PAGE;
 }
 
 /** A subclass may scan within a command. In one of the first edition, `limit` is the size of the page. */

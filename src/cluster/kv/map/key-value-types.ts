@@ -57,8 +57,8 @@ export interface VersionCheck {
 }
 
 /**
- * A command of the key-value map. A query reads no clock, and shows the keys as of the latest command. So `KvClient`
- * proposes a `sweep`, which only lets keys expire, when it meets a deadline that has passed.
+ * A command of the key-value map. A query reads no clock, and shows the keys as of the latest command. So the cluster
+ * proposes a `sweep`, which only lets keys expire, soon after each deadline.
  */
 export type KeyValueCommand = KeyValueWrite | KeyValueTransaction | { readonly op: "sweep" };
 
@@ -139,7 +139,7 @@ export type KeyValueQuery =
        */
       readonly smallValues?: boolean | undefined;
     }
-  /** The number of keys. */
+  /** The number of keys. Its cost grows with the expired keys that await removal. */
   | { readonly op: "size" }
   /** A hash of all keys, values, versions and deadlines, by which the states of peers can be compared. */
   | { readonly op: "digest" };
@@ -169,7 +169,7 @@ export interface KeyValueEntry<Value = unknown> {
   readonly expiresAt?: number;
 }
 
-/** One page of a `scan`. */
+/** One page of a `scan`. It also ends after 1,000 expired keys that await removal, so it may be empty and have a `next`. */
 export interface KeyValuePage {
   readonly entries: readonly KeyValueEntry[];
   /** The `from` of the next page; undefined if this is the last one. */

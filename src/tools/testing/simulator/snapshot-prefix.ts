@@ -9,6 +9,7 @@ import {
 } from "../../../machine/offers.ts";
 import { restoreMachine } from "../../../machine/state-field/restore.ts";
 import type { AnyStateMachine, Restoration, StateMachine } from "../../../machine/state-machine.ts";
+import { applierOf } from "../../../machine/sweeps.ts";
 import { withDeclarationsOf } from "./wrapped-declarations.ts";
 
 /** The maximum length of the prefix, in bytes. It is less than the smallest chunk size. */
@@ -42,7 +43,7 @@ class PrefixedMachine implements StateMachine {
   }
 
   apply(...[command, context]: Parameters<StateMachine["apply"]>): unknown {
-    return this.#inner.apply(command, context);
+    return applierOf(this.#inner, command).apply(command, context);
   }
 
   applyEncoded(...[bytes, start, end, context]: Parameters<EncodedMachine["applyEncoded"]>): unknown {

@@ -75,6 +75,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   readonly id: string;
   readonly #secret: string;
   readonly client: Client;
+  readonly sweeps = true;
   readonly time: VirtualTime;
   readonly awaited: AwaitedCalls;
   readonly deploys: Deploys;

@@ -10,6 +10,7 @@ import type {
   KeyValueQuery,
   KeyValueWrite,
 } from "../../../../src/cluster/kv/map/key-value-types.ts";
+import { runAsCommand } from "../../../../src/machine/clock/command-clock.ts";
 import { pack } from "../../../../src/machine/codec/codec.ts";
 import { Overlay } from "../../../../src/machine/overlay.ts";
 import { setEdition } from "../../../../src/machine/release/edition.ts";
@@ -179,6 +180,22 @@ describe.each([
     for (let at = 0; at < 100; at++) map.apply({ op: "put", key: "other", value: at }, 110);
     expect(changesOf(map, 300).changes.filter(({ version }) => version === 0)).toHaveLength(300);
     expect(changesOf(map, 300).firstDeadline).toBeUndefined();
+  });
+
+  test("ends a page after 1,000 hidden keys or with its range, but not within a command", () => {
+    const map = create();
+    const keys = Array.from({ length: 1_500 }, (_, at) => `k${1_000 + at}`);
+    map.apply({ op: "txn", commands: keys.map((due) => ({ op: "put", key: due, value: 1, ttlMs: 10 })) }, 100);
+    map.apply({ op: "put", key: "z", value: 1 }, 100);
+    map.apply({ op: "sweep" }, 110);
+    const last = { entries: [entryAt(map, "z")], next: undefined };
+    expect(map.query({ op: "scan" })).toEqual({ entries: [], next: keys[1_256] });
+    expect(map.query({ op: "scan", from: keys[1_256] })).toEqual(last);
+    for (const range of [{ prefix: "a" }, { to: "b" }]) {
+      expect(map.query({ op: "scan", ...range })).toEqual({ entries: [], next: undefined });
+    }
+    expect(runAsCommand({ index: 4, time: 110 }, () => map.query({ op: "scan" }))).toEqual(last);
+    expect(map.query({ op: "size" })).toBe(1);
   });
 
   test("repeats no version of a key that a transaction deletes after it has met a due key", () => {

@@ -20,6 +20,7 @@ import type {
   StateMachine,
   StateReader,
 } from "../../../../machine/state-machine.ts";
+import { applierOf } from "../../../../machine/sweeps.ts";
 import type { GradualTable } from "../../../../storage/store.ts";
 import { Pulse } from "../pulse.ts";
 import { withDeclarationsOf } from "../wrapped-declarations.ts";
@@ -177,7 +178,8 @@ export class Replay {
       bytes.fill(0xee);
       if (result !== undefined) return result;
     }
-    return machine.apply(decode(command), context);
+    const decoded = decode(command);
+    return applierOf(machine, decoded).apply(decoded, context);
   }
 
   #prepare({ query }: AskedQuery): void {
@@ -202,7 +204,7 @@ export class Replay {
     const keeping: DurableStateMachine = {
       durable: true,
       version: machine.version ?? 0,
-      apply: (command, context, state) => machine.apply(command, context, state),
+      apply: (command, context, state) => applierOf(machine, command).apply(command, context, state),
       query: (query, state) => machine.query(query, state),
       opened: (state, index) => {
         this.#state = state;

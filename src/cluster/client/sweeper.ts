@@ -1,0 +1,89 @@
+import type { RaftError, Warn } from "../../base/errors/errors.ts";
+import { type Clock, sleep } from "../../base/time/clock.ts";
+import { pack } from "../../machine/codec/codec.ts";
+import { NEXT_SWEEP, OWN_SWEEP } from "../../machine/sweeps.ts";
+import { wholeOf } from "../../raft/entry.ts";
+import { Alarm } from "./alarm.ts";
+import { Call, type CallOptions, DEFAULT_OPTIONS } from "./call.ts";
+import type { Proposed } from "./call-options.ts";
+import type { Proposer } from "./proposer.ts";
+import { Watch } from "./watch.ts";
+import { WatchRounds } from "./watch-rounds.ts";
+
+/** The least time between two queries that commands cause, in milliseconds. */
+const QUERY_PAUSE_MS = 100;
+/** In a backlog, this many sweeps share one round trip and one write to the disk. */
+const SWEEPS_PER_STEP = 4;
+/** The pause after such a step, as a multiple of its duration. The sweeper sees only the calls of its own process. */
+const PAUSE_FACTOR = { idle: 1, busy: 4 } as const;
+const SENDING: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true };
+
+/** What a sweeper needs from its client. */
+export interface SweeperHost {
+  readonly proposer: Proposer;
+  readonly retryMs: number;
+  readonly warn: Warn;
+  /** See `Backend.alarmTimer`. */
+  readonly timer: Clock["after"] | undefined;
+}
+
+/**
+ * The alarm that removes the expired keys of a key-value map. A client creates it when a replica first reports a deadline,
+ * and it runs until the client ends, also through a test's deploys.
+ *
+ * Its calls have no weight and its watch has its own rounds. So metrics do not count it, it delays no watch of the app's,
+ * and it does not keep virtual time moving.
+ */
+export class Sweeper {
+  readonly #proposer: Proposer;
+  readonly #rounds: WatchRounds;
+  readonly #alarm: Alarm;
+  readonly #command = wholeOf(new Uint8Array(pack(OWN_SWEEP)));
+  readonly #ended = new AbortController();
+  #hasBacklog = false;
+
+  constructor({ proposer, retryMs, warn, timer }: SweeperHost) {
+    this.#proposer = proposer;
+    this.#rounds = new WatchRounds(proposer, retryMs, proposer.pending.maxBytes, () => undefined, QUERY_PAUSE_MS);
+    const host = {
+      clock: proposer.clock,
+      timer,
+      // Any other failure is one of the cluster, which reports it itself.
+      warn: (warning: RaftError) => warning.code === "ERR_MACHINE_THREW" && warn(warning),
+      isStopped: () => proposer.stopReason !== undefined,
+      propose: () => this.#step(),
+      hasMore: () => this.#hasBacklog,
+    };
+    this.#alarm = new Alarm(host, new Watch(this.#rounds, pack(NEXT_SWEEP), undefined), "for expired keys");
+    void this.#alarm.run();
+  }
+
+  /** See `Proposer.onDisconnect`. */
+  onDisconnect(): void {
+    if (this.#proposer.stopReason !== undefined) this.#ended.abort();
+    this.#rounds.onDisconnect();
+  }
+
+  /** See `Alarm.onClockSet`. */
+  onClockSet(): void {
+    this.#alarm.onClockSet();
+  }
+
+  async #step(): Promise<Proposed> {
+    const { clock, pending } = this.#proposer;
+    const began = clock.now();
+    const sweeps = Array.from({ length: this.#hasBacklog ? SWEEPS_PER_STEP : 1 }, () => this.#sweep());
+    const last = (await Promise.all(sweeps)).at(-1) as Proposed;
+    this.#hasBacklog = last.result === true;
+    const factor = pending.count > 0 ? PAUSE_FACTOR.busy : PAUSE_FACTOR.idle;
+    if (this.#hasBacklog) await sleep(clock, factor * (clock.now() - began), this.#ended.signal);
+    return last;
+  }
+
+  #sweep(): Promise<Proposed> {
+    const proposer = this.#proposer;
+    return new Promise((resolve, reject) =>
+      proposer.submit(new Call(this.#command, SENDING, proposer.clock.now(), resolve, reject, 0)),
+    );
+  }
+}
