@@ -3,6 +3,7 @@ import { KvClient } from "../../../src/cluster/kv/client.ts";
 import DurableKeyValueMap from "../../../src/cluster/kv/map/durable-key-value.ts";
 import { durableKeyValueMap, KeyValueMap } from "../../../src/index.ts";
 import { type SimulatedCluster, simulateCluster, spawnCluster } from "../../../src/tools/testing/index.ts";
+import { newDirectory, share } from "../../actors/attach/shared.ts";
 
 const HOUR_MS = 3_600_000;
 const SIZE = { op: "size" };
@@ -122,15 +123,25 @@ describe.each([
   test("is swept past its own methods, and the sweeps of a release do not prevent its rollback", async () => {
     await using cluster = await simulateCluster<never>({ machine: Logins as never, snapshotEvery: 4 });
     for (let at = 0; at < 12; at++) {
-      await cluster.propose(`token ${at}`);
+      await cluster.propose(`token ${at}` as never);
       await cluster.clock.advance(500);
     }
     await cluster.redeploy(Next as never);
     await cluster.clock.advance(61_000);
-    expect(await cluster.query("count")).toBe(0);
+    expect(await cluster.query("count" as never)).toBe(0);
     await cluster.redeploy(Logins as never);
-    expect(await cluster.query("count")).toBe(0);
+    expect(await cluster.query("count" as never)).toBe(0);
   });
+});
+
+test("the process that takes a directory over sweeps from then on", async () => {
+  const directory = await newDirectory();
+  const [owner, guest] = [await share(directory, { peers: 1 }), await share(directory, { peers: 1 })];
+  await guest.propose({ op: "put", key: "k", value: 1, ttlMs: HOUR_MS });
+  await owner.stop();
+  await expect.poll(() => guest.supervisor, { timeout: 30_000 }).toBeDefined();
+  await guest.supervisor?.faults.clock({ offsetMs: HOUR_MS });
+  await expect.poll(() => guest.query(SIZE), { timeout: 10_000 }).toBe(0);
 });
 
 test("a watch begins without counting the keys", async () => {

@@ -156,8 +156,7 @@ it("an idle watch asks only the leader, once a second", async () => {
   const watch = kv.watch({ after: kv.position });
   void watch.next();
   await cluster.clock.advance(7_500);
-  // One more query asks for the first deadline.
-  expect(read.mock.calls.map(([, options]) => options?.via)).toEqual(Array.from({ length: 9 }));
+  expect(read.mock.calls.map(([, options]) => options?.via)).toEqual(Array.from({ length: 8 }));
   await watch.return();
 });
 

@@ -19,8 +19,6 @@ const VIA = ["p1", "p2", "p3"];
 type Reply = { readonly answer: unknown; readonly index: number } | RaftErrorCode;
 
 const NO_LEADER = {
-  wall: () => 0,
-  propose: () => Promise.reject(new Error("no key has a deadline")),
   reachesLeader: false,
   writes: new LaterWrites(undefined),
   generation: { endReason: undefined },
@@ -32,7 +30,10 @@ const NO_LEADER = {
 
 const positions = new Positions("a cluster");
 
-/** A client whose queries are answered by `reply`. If that returns undefined, the query waits for its signal. */
+/**
+ * A client whose queries are answered by `reply`. If that returns undefined, the query waits for its signal. `after` is -1
+ * for a query that only asks for the index.
+ */
 function watcherOf(
   reply: (peer: string | undefined, after: number) => Reply | undefined,
   { lastSeen = 1_000, stopped = new StoppedWatches() } = {},
@@ -41,7 +42,8 @@ function watcherOf(
     ...NO_LEADER,
     lastSeen,
     async read<Answer>(query: unknown, { via, signal }: QueryOptions = {}) {
-      const found = reply(via?.map(peerIdOf)[0], (query as { after?: number }).after ?? -1);
+      const { after } = query as { after: number };
+      const found = reply(via?.map(peerIdOf)[0], after === Number.MAX_SAFE_INTEGER ? -1 : after);
       if (typeof found === "string") throw new RaftError(found, "not now");
       if (found !== undefined) return found as { answer: Answer; index: number };
       return new Promise<never>((_, reject) => {

@@ -128,6 +128,13 @@ describe.each(Object.entries(ENGINES))("a state machine of %s", (_name, start) =
     await watch.return();
   });
 
+  it("removes an expired key without a call", async () => {
+    const [one, other] = await start();
+    await one.propose({ op: "put", key: "k", value: 1, ttlMs: 200 }, PATIENT);
+    if (one !== other) await other.stop();
+    await expect.poll(() => one.query({ op: "size" }, PATIENT), { timeout: 10_000 }).toBe(0);
+  });
+
   it("reports events and metrics, and settles everything when it stops", async () => {
     const [cluster] = await start();
     const events = cluster.events();
