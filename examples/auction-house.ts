@@ -1,29 +1,20 @@
 import { once } from "node:events";
 import type { Writable } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { SupervisorOf } from "flotilla";
 import type Auction from "./auction-machine.ts";
 import type { Mail } from "./auction-machine.ts";
 
 /** A supervisor, or a cluster in a test. */
-type Cluster = Pick<SupervisorOf<Auction>, "watch" | "alarm" | "propose">;
+type Cluster = Pick<SupervisorOf<Auction>, "watch" | "alarm" | "outbox">;
 
-/** Closes each lot at its deadline, and mails the winners, until the signal is aborted. */
+/** Closes each lot at its deadline, and mails the winners. Both go on in the background until the signal is aborted. */
 export async function runAuctions(cluster: Cluster, send: (mail: Mail) => Promise<void>, signal: AbortSignal) {
+  const deliver = async (mail: Mail) => {
+    await send(mail); // At least once: the provider can drop duplicates by `mail.id`.
+    return { sent: mail.id };
+  };
   await cluster.alarm("nextDeadline", { closeDue: true }, { signal });
-  for await (const mail of cluster.watch<Mail | undefined>("nextMail", { signal })) {
-    // A watch does not repeat an answer, so a failure is retried here.
-    while (mail !== undefined && !signal.aborted) {
-      try {
-        await send(mail); // At least once: the provider can drop duplicates by `mail.id`.
-        await cluster.propose({ sent: mail.id });
-        break;
-      } catch (error) {
-        console.warn(`mail ${mail.id} is retried: ${error}`);
-        await sleep(1_000);
-      }
-    }
-  }
+  await cluster.outbox("nextMail", deliver, { signal });
 }
 
 /** Writes a lot as server-sent events, now and after each change, until the stream closes. */

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { RaftError, Supervisor } from "flotilla";
@@ -36,6 +37,7 @@ server.listen(Number(process.env["PORT"] ?? 3000), "127.0.0.1", () => {
 const stopping = new AbortController();
 for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => stopping.abort());
 await runAuctions(supervisor, async ({ to, text }) => console.log(`to ${to}: ${text}`), stopping.signal);
+if (!stopping.signal.aborted) await once(stopping.signal, "abort");
 server.close();
 await supervisor.stop();
 server.closeAllConnections();

@@ -1,5 +1,5 @@
 import { PassThrough } from "node:stream";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { runAuctions, streamLot } from "../examples/auction-house.ts";
 import Auction, { type Mail } from "../examples/auction-machine.ts";
 import { simulateCluster } from "../src/tools/testing/index.ts";
@@ -7,9 +7,8 @@ import { simulateCluster } from "../src/tools/testing/index.ts";
 const DAY_MS = 86_400_000;
 
 test("an auction closes after a week, shows each bid, and mails the winner although the leader and the provider fail", async () => {
-  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  await using cluster = await simulateCluster({ machine: Auction });
+  const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  await using cluster = await simulateCluster({ machine: Auction, logger });
   const { clock } = cluster;
   const send = vi.fn(async (_mail: Mail) => {}).mockRejectedValueOnce(new Error("the provider is down"));
   const browser = new PassThrough({ encoding: "utf8" });
@@ -43,5 +42,6 @@ test("an auction closes after a week, shows each bid, and mails the winner altho
 
   const mail = { id: 1, to: "bob", text: "You have won vase for 700 cents." };
   expect(send.mock.calls).toEqual([[mail], [mail]]);
+  expect(logger.warn.mock.calls.join()).toContain("the provider is down");
   expect(await cluster.query("nextMail")).toBeUndefined();
 });

@@ -663,6 +663,7 @@ export interface SupervisorOf<Machine> extends Supervisor {
   session: TypedCalls<Machine>["session"];
   watch: TypedWatches<Machine>["watch"];
   alarm: TypedWatches<Machine>["alarm"];
+  outbox: TypedWatches<Machine>["outbox"];
   readonly peers: readonly PeerOf<Machine>[];
   peer(id: PeerRef): PeerOf<Machine>;
   leader(options?: LeaderOptions): Promise<PeerOf<Machine>>;
@@ -678,6 +679,7 @@ export interface SharedClusterOf<Machine> extends SharedCluster {
   session: TypedCalls<Machine>["session"];
   watch: TypedWatches<Machine>["watch"];
   alarm: TypedWatches<Machine>["alarm"];
+  outbox: TypedWatches<Machine>["outbox"];
   readonly supervisor: SupervisorOf<Machine> | undefined;
 }
 
@@ -693,7 +695,7 @@ export type ClusterOf<Machine> = [InstanceOf<Machine>] extends [never]
 /** The members of a {@link ClusterOf}. */
 export type ClusterCalls<Machine> = Pick<
   SupervisorOf<Machine>,
-  "propose" | "query" | "session" | "watch" | "alarm" | "cluster" | "events" | "metrics" | "health"
+  "propose" | "query" | "session" | "watch" | "alarm" | "outbox" | "cluster" | "events" | "metrics" | "health"
 >;
 
 /** The result of `Supervisor.start<Class>`. Without a class, calls accept and return any value. */

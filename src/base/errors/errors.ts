@@ -92,6 +92,8 @@ export type RaftErrorCode =
   | "ERR_TLS_REFUSED"
   /** A warning about a snapshot in etcd's format: etcd cannot verify a password in it, or it lacks leases. */
   | "ERR_ETCD_SNAPSHOT"
+  /** Only a warning: the function of an `outbox` has thrown, and is called again; see `cause`. */
+  | "ERR_OUTBOX_THREW"
   /** A history of calls is invalid; the message says where. */
   | "ERR_INVALID_HISTORY";
 

@@ -1,21 +1,16 @@
-import { inspect, types } from "node:util";
-import { type Outcome, RaftError, type RaftErrorCode, type Warn } from "../../base/errors/errors.ts";
+import { types } from "node:util";
+import { type Outcome, RaftError } from "../../base/errors/errors.ts";
 import { messageOf } from "../../base/errors/thrown.ts";
 import { invalidOption } from "../../base/options/invalid-option.ts";
-import { backoff } from "../../base/time/backoff.ts";
-import type { Clock } from "../../base/time/clock.ts";
 import { MAX_SLEW } from "../../base/time/slew.ts";
+import { Attempts, type AttemptsHost, BACKOFF_MS } from "./attempts.ts";
 import type { Proposed, WatchOptions } from "./call-options.ts";
 import type { Watch } from "./watch.ts";
 
-/** The backoff between proposals that do not move the answer, and between failed queries, in milliseconds. */
-const BACKOFF_MS = [50, 5_000] as const;
 /** How often the wall clock is read, in milliseconds. Timers notice neither that it is set nor a suspend. */
 const WALL_CHECK_MS = 1_000;
 /** A larger change of the wall clock, or of the log's lead over it, is a step. In milliseconds. */
 const STEP_MS = 20;
-/** After this many attempts without progress, a simulation may skip time again. A long advance would take hours. */
-const MAX_SIMULATED_ATTEMPTS = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The options of `alarm`. */
@@ -28,12 +23,7 @@ export interface AlarmOptions<Result = unknown> extends WatchOptions {
 }
 
 /** What an alarm needs from its client. */
-export interface AlarmHost {
-  readonly clock: Clock;
-  readonly warn: Warn;
-  /** See `Backend.alarmTimer`. */
-  readonly timer: Clock["after"] | undefined;
-  isStopped(): boolean;
+export interface AlarmHost extends AttemptsHost {
   /** Proposes the alarm's command. */
   propose(): Promise<Proposed>;
   /** See `AlarmOptions.hasMore`. */
@@ -47,16 +37,12 @@ export interface AlarmHost {
 export class Alarm {
   readonly #host: AlarmHost;
   readonly #watch: Watch;
-  /** Identifies the alarm in messages. */
-  readonly #name: string;
+  /** The proposals that have not moved the answer, and the queries that have failed. */
+  readonly #attempts: Attempts;
   /** The latest answer, in milliseconds since 1970. */
   due = NEVER;
   /** The answer for which the command was last proposed, until the answer is a later time. */
   #proposedFor: number | undefined;
-  /** The consecutive proposals that have not moved the answer, and the consecutive queries that have failed. */
-  #attempts = 0;
-  /** When the backoff ends, by `Clock.now`. Undefined without one. */
-  #retryAt: number | undefined;
   /** Whether the latest proposal threw, so that a later answer is no sign of progress. */
   #hasThrown = false;
   #isWaitingForTime = false;
@@ -64,8 +50,6 @@ export class Alarm {
   #lead = { ms: 0, at: 0 };
   /** The wall clock minus the monotonic one, when the alarm last asked afresh. */
   #wallBase = 0;
-  /** The failures that were logged during these attempts. */
-  readonly #logged = new Set<RaftErrorCode | "stuck">();
 
   constructor(host: AlarmHost, watch: Watch, query: unknown) {
     this.#host = host;
@@ -74,12 +58,12 @@ export class Alarm {
       if (Math.abs(ms - this.#leadMs()) > STEP_MS) this.onClockSet();
       this.#lead = { ms, at: host.clock.now() };
     };
-    this.#name = `alarm ${inspect(query, { breakLength: NEVER, maxStringLength: 100, maxArrayLength: 10 })}`;
+    this.#attempts = new Attempts("alarm", host, watch, query);
   }
 
   /** Whether its time has come, and it is not backing off. */
   get isRinging(): boolean {
-    return this.#retryAt === undefined && this.#remainingMs() <= 0;
+    return !this.#attempts.isBackingOff && this.#remainingMs() <= 0;
   }
 
   /** Looks at the wall clock again, if it is waiting for its time. */
@@ -89,20 +73,16 @@ export class Alarm {
 
   /** Resolves after the signal or the stop. It never rejects. */
   async run(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#attempts.isOver) {
       try {
         if (this.isRinging) await this.#ring();
         else await this.#wait();
       } catch (error) {
-        this.#logFailure("query", error as RaftError);
+        this.#attempts.logFailure("query", error as RaftError);
         this.due = NEVER;
-        this.#backOff();
+        this.#attempts.backOff();
       }
     }
-  }
-
-  get #isOver(): boolean {
-    return this.#watch.isOver || this.#host.isStopped();
   }
 
   /** Whether the wall clock has been set, which changes the log's lead. */
@@ -133,15 +113,15 @@ export class Alarm {
 
   async #ring(): Promise<void> {
     // A simulation skips no time while this timer is near.
-    const cancel = this.#attempts === 0 ? this.#host.timer?.(BACKOFF_MS[1], () => {}) : undefined;
+    const cancel = this.#attempts.count === 0 ? this.#host.timer?.(BACKOFF_MS[1], () => {}) : undefined;
     const outcome = await this.#propose();
     await this.refresh().finally(cancel);
-    if (this.#proposedFor === undefined || this.#backOff() < BACKOFF_MS[1] || this.#remainingMs() > 0) return;
-    const message =
-      `${this.#name}: the answer, ${this.due}, is still in the past after ${this.#attempts} proposals, so the ` +
+    if (this.#proposedFor === undefined || !this.#attempts.backOff() || this.#remainingMs() > 0) return;
+    const problem =
+      `the answer, ${this.due}, is still in the past after ${this.#attempts.count} proposals, so the ` +
       `command is now proposed every ${BACKOFF_MS[1]} ms. It must do what is due by context.time. If it works off a ` +
       "backlog in parts, pass the option hasMore";
-    this.#warnOnce("stuck", new RaftError("ERR_TIMEOUT", message, { outcome }));
+    this.#attempts.logStuck(problem, outcome);
   }
 
   async #propose(): Promise<Outcome> {
@@ -155,22 +135,22 @@ export class Alarm {
       const fromOption = () => new RaftError("ERR_INVALID_OPTION", messageOf(cause), { cause, outcome: "applied" });
       const error = cause instanceof RaftError ? cause : fromOption();
       this.#hasThrown ||= error.code === "ERR_MACHINE_THREW";
-      this.#logFailure(error === cause ? "command" : "option hasMore", error);
+      this.#attempts.logFailure(error === cause ? "command" : "option hasMore", error);
       return error.outcome;
     }
   }
 
   /** Waits for another answer, and at most until the backoff ends or the time comes. */
   async #wait(): Promise<void> {
-    const cancel = this.#setTimer();
-    this.#isWaitingForTime = this.#retryAt === undefined;
+    const cancel = this.#attempts.setTimer() ?? this.#setTimer();
+    this.#isWaitingForTime = !this.#attempts.isBackingOff;
     const found = await this.#watch.next().finally(() => {
       cancel?.();
       this.#isWaitingForTime = false;
     });
     if (found !== undefined) this.#onAnswer(found.answer);
-    const isRetry = found === undefined && this.#retryAt !== undefined;
-    if (isRetry) this.#retryAt = undefined;
+    const isRetry = found === undefined && this.#attempts.isBackingOff;
+    if (isRetry) this.#attempts.endBackoff();
     // A failed query leaves a backoff without a time.
     if (this.#hasStepped || this.#mayHaveCaughtUp || (isRetry && this.due === NEVER)) await this.refresh();
   }
@@ -178,8 +158,6 @@ export class Alarm {
   #setTimer(): (() => void) | undefined {
     const { clock, timer } = this.#host;
     const { interrupt } = this.#watch;
-    const after = (this.#attempts < MAX_SIMULATED_ATTEMPTS && timer) || clock.after;
-    if (this.#retryAt !== undefined) return after(this.#retryAt - clock.now(), interrupt);
     if (this.due === NEVER) return undefined;
     const remainingMs = () => (this.#hasStepped ? 0 : this.#remainingMs());
     if (timer !== undefined) return timer(remainingMs(), interrupt);
@@ -207,34 +185,15 @@ export class Alarm {
   }
 
   #onProgress(): void {
-    this.#proposedFor = this.#retryAt = undefined;
-    this.#attempts = 0;
+    this.#proposedFor = undefined;
     this.#hasThrown = false;
-    this.#logged.clear();
-  }
-
-  /** Starts the next backoff. @returns its length. */
-  #backOff(): number {
-    const ms = backoff(BACKOFF_MS, this.#attempts++);
-    this.#retryAt = this.#host.clock.now() + ms;
-    return ms;
+    this.#attempts.onProgress();
   }
 
   #timeOf(answer: unknown): number {
     const time = types.isDate(answer) ? answer.getTime() : (answer ?? NEVER);
     if (typeof time === "number" && !Number.isNaN(time)) return time;
     const expected = "the query to answer with milliseconds since 1970, a valid Date, or undefined or null for none";
-    throw invalidOption(this.#name, expected, answer);
-  }
-
-  #logFailure(what: string, cause: RaftError): void {
-    const message = `${this.#name}: the ${what} has failed, and is retried: ${cause.message}`;
-    this.#warnOnce(cause.code, new RaftError(cause.code, message, { cause, outcome: cause.outcome }));
-  }
-
-  #warnOnce(kind: RaftErrorCode | "stuck", warning: RaftError): void {
-    if (this.#isOver || this.#logged.has(kind)) return;
-    this.#logged.add(kind);
-    this.#host.warn(warning);
+    throw invalidOption(this.#attempts.name, expected, answer);
   }
 }

@@ -39,9 +39,9 @@ export interface QueryOptions extends WaitOptions {
   readonly minIndex?: number;
 }
 
-/** The options of `watch` and `alarm`. */
+/** The options of `watch`, `alarm` and `outbox`. */
 export interface WatchOptions {
-  /** Ends the watch or the alarm without an error when it is aborted. */
+  /** Ends the watch, the alarm or the outbox without an error when it is aborted. */
   readonly signal?: AbortSignal | undefined;
 }
 

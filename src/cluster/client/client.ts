@@ -1,6 +1,7 @@
 import { randomInt } from "node:crypto";
 import * as v from "valibot";
 import { RaftError, type Warn } from "../../base/errors/errors.ts";
+import { invalidOption } from "../../base/options/invalid-option.ts";
 import { type OptionNames, strictOptions } from "../../base/options/option-names.ts";
 import { FUNCTION, numberIn, SIGNAL } from "../../base/options/option-types.ts";
 import { type PeerRef, peerIdOf } from "../../base/options/peer-ref.ts";
@@ -19,6 +20,7 @@ import type { AppMetricSources } from "../monitoring/metrics.ts";
 import { Alarm, type AlarmOptions } from "./alarm.ts";
 import { ArchiveHold } from "./archive-hold.ts";
 import type { ArchiveRequest } from "./archived.ts";
+import type { AttemptsHost } from "./attempts.ts";
 import { Call, type CallOptions, DEFAULT_OPTIONS, type Reject, type Resolve } from "./call.ts";
 import { withCallersStack } from "./call-errors.ts";
 import {
@@ -33,10 +35,11 @@ import {
 } from "./call-options.ts";
 import { observed } from "./command-observer.ts";
 import { type ClientFaults, InjectedFaults } from "./injected-faults.ts";
+import { Outbox } from "./outbox.ts";
 import { CLIENT_CLOCK, Proposer, type ProposerEvents } from "./proposer.ts";
 import type { Restarts } from "./restarts.ts";
 import { Session } from "./session.ts";
-import type { LocalMap, SessionHost, SessionOptions } from "./session-options.ts";
+import type { LocalMap, SessionHost, SessionOptions, Timers } from "./session-options.ts";
 import type { StallCause } from "./stall-cause.ts";
 import { Sweeper } from "./sweeper.ts";
 import { Watch } from "./watch.ts";
@@ -61,6 +64,8 @@ export interface Backend extends ProposerEvents {
   pause?(ms: number, signal: AbortSignal): Promise<void>;
   /** Replaces the timer with which an alarm waits, where time may be skipped and the clock is set only by a fault. */
   readonly alarmTimer?: Clock["after"];
+  /** See `Timers.deadline`. */
+  readonly deadlineTimer?: Clock["after"];
   /** How far `faults.clock` has set the cluster's wall clock ahead of the client's, in milliseconds. Default: 0. */
   wallOffsetMs?(): number;
   /**
@@ -106,6 +111,7 @@ const SESSION = strictOptions<SessionOptions>("session: ", {
 });
 const LEADER = strictOptions<LeaderOptions>("leader: ", WAIT_NAMES);
 const WATCH = strictOptions<WatchOptions>("watch: ", { signal: SIGNAL });
+const OUTBOX = strictOptions<WatchOptions>("outbox: ", { signal: SIGNAL });
 const ALARM = strictOptions<AlarmOptions>("alarm: ", { signal: SIGNAL, hasMore: FUNCTION });
 
 const QUERY_OPTIONS: CallOptions = { ...DEFAULT_OPTIONS, kind: "linearizable" };
@@ -129,6 +135,8 @@ export class Client implements SessionHost {
   readonly watches: WatchRounds;
   readonly #alarms = new Set<Alarm>();
   #sweeper: Sweeper | undefined;
+  readonly #outboxes = new Set<Outbox>();
+  #ending = new AbortController();
   readonly #backend: Backend;
   #kind: StateMachineKind;
   #isForMap: boolean;
@@ -188,7 +196,17 @@ export class Client implements SessionHost {
 
   /** Whether a reader waits for a watch while an alarm waits for its time. */
   get isWatchingAlarm(): boolean {
-    return this.watches.waiting.size > this.#alarms.size && [...this.#alarms].some(({ due }) => Number.isFinite(due));
+    const hasReader = this.watches.waiting.size > this.#alarms.size + this.#outboxes.size;
+    return hasReader && [...this.#alarms].some(({ due }) => Number.isFinite(due));
+  }
+
+  get stopped(): AbortSignal {
+    return this.#ending.signal;
+  }
+
+  get timers(): Timers {
+    const { now, after } = this.proposer.clock;
+    return { now, after: this.#backend.alarmTimer ?? after, deadline: this.#backend.deadlineTimer ?? after };
   }
 
   /** See `Backend.wallOffsetMs`. */
@@ -284,18 +302,27 @@ export class Client implements SessionHost {
     const sending: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true, signal };
     const { clock } = this.proposer;
     const host = {
-      clock,
-      warn: this.warn,
-      timer: this.#backend.alarmTimer,
-      isStopped: () => (watch.generation.endReason ?? this.proposer.stopReason) !== undefined,
+      ...this.#attemptsHost(watch),
       hasMore,
       propose: () =>
         new Promise<Proposed>((...ends) => this.proposer.submit(new Call(data, sending, clock.now(), ...ends))),
     };
-    const alarm = new Alarm(host, watch, query);
-    await alarm.refresh();
-    this.#alarms.add(alarm);
-    void alarm.run().then(() => this.#alarms.delete(alarm));
+    await begin(new Alarm(host, watch, query), this.#alarms);
+  }
+
+  async outbox(query: unknown, handle: (item: never) => unknown, options: WatchOptions): Promise<void> {
+    if (typeof handle !== "function")
+      throw invalidOption("outbox: handle", "a function that returns a command", handle);
+    const watch = this.#watchOf(query, options, OUTBOX);
+    const session = this.session({});
+    const propose = (command: unknown) => session.propose(command, { timeoutMs: Number.POSITIVE_INFINITY });
+    const host = { ...this.#attemptsHost(watch), handle: (item: unknown) => handle(item as never), propose };
+    await begin(new Outbox(host, watch, query), this.#outboxes);
+  }
+
+  #attemptsHost({ generation }: Watch): AttemptsHost {
+    const isStopped = () => (generation.endReason ?? this.proposer.stopReason) !== undefined;
+    return { clock: this.proposer.clock, warn: this.warn, timer: this.#backend.alarmTimer, isStopped };
   }
 
   checkCommand(command: unknown): void {
@@ -376,12 +403,16 @@ export class Client implements SessionHost {
   #interrupt(reason: RaftError): void {
     this.watches.interrupt(reason);
     this.proposer.interrupt(reason);
+    const ending = this.#ending;
+    this.#ending = new AbortController();
+    ending.abort(reason);
   }
 
   /** Rejects all calls, now and later, and closes the backend. Further calls return the same promise. */
   stop(reason: RaftError): Promise<void> {
     this.proposer.end(reason, this.#backend.tracesStop);
     this.#stopped ??= this.#backend.close().finally(() => this.#closed.resolve(failureOf(this.proposer.stopReason)));
+    this.#ending.abort(reason);
     return this.#stopped;
   }
 
@@ -400,6 +431,13 @@ export class Client implements SessionHost {
   #checkRoute(options: Pick<QueryInput, "via">): void {
     if (options.via !== undefined) for (const peer of options.via) this.#backend.checkPeer(peerIdOf(peer));
   }
+}
+
+/** Resolves after the first answer. The loop then runs by itself, and is in `running` until it ends. */
+async function begin<Loop extends Alarm | Outbox>(loop: Loop, running: Set<Loop>): Promise<void> {
+  await loop.refresh();
+  running.add(loop);
+  void loop.run().then(() => running.delete(loop));
 }
 
 function kindOf(machine: ClientOptions["machine"]): StateMachineKind {

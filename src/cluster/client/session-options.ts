@@ -1,4 +1,5 @@
 import type { PeerRef } from "../../base/options/peer-ref.ts";
+import type { Clock } from "../../base/time/clock.ts";
 import type { WriteCounters } from "../kv/map/write-counters.ts";
 import type { Call, CallOptions, Reject, Resolve } from "./call.ts";
 import type { QueryInput } from "./call-options.ts";
@@ -31,6 +32,15 @@ export interface LocalMap {
   appliedIfHealthy(): number | undefined;
 }
 
+/** The monotonic clock of a client, and timers that differ only in a simulation. */
+export interface Timers {
+  now(): number;
+  /** For work in the background. It does not keep virtual time moving, but is never skipped. */
+  readonly after: Clock["after"];
+  /** For the end of a wait. It keeps virtual time moving, as the deadline of a call does. */
+  readonly deadline: Clock["after"];
+}
+
 /** What a session needs from its client. */
 export interface SessionHost {
   readonly proposer: Proposer;
@@ -44,6 +54,9 @@ export interface SessionHost {
   readonly hasMap: boolean;
   /** Undefined unless the peers are threads of this process, and answers need not wait for the archive. */
   readonly localMap: LocalMap | undefined;
+  /** Aborts when the present calls end, at a stop or a test's redeploy. */
+  readonly stopped: AbortSignal;
+  readonly timers: Timers;
   /** Draws the random number that distinguishes a session from any other with the same id. */
   readonly drawOwner: () => number;
   /** Waits between two attempts of a caller that polls. */

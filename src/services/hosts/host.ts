@@ -205,6 +205,7 @@ export interface HostOf<Machine> extends Host {
   session: TypedCalls<Machine>["session"];
   watch: TypedWatches<Machine>["watch"];
   alarm: TypedWatches<Machine>["alarm"];
+  outbox: TypedWatches<Machine>["outbox"];
 }
 
 /** The result of `Host.start<Class>`. Without a class, calls accept and return any value. */

@@ -230,6 +230,7 @@ export class SimulatedPeers implements Backend, PeerBackend {
   }
 
   readonly alarmTimer = (ms: number, task: () => void) => this.time.setAlarmTimer(ms, task);
+  readonly deadlineTimer = (ms: number, task: () => void) => this.time.setUserTimer(ms, task);
 
   /** See `FaultTable.connected`. */
   get connected(): ReadonlySet<PeerId> {

@@ -97,6 +97,14 @@ export const CLUSTER: Cases<TestCluster> = {
     await cluster.propose("soon");
     await rejects(cluster.alarm("last", null), "ERR_INVALID_OPTION");
   },
+  async outbox({ cluster }) {
+    const ending = new AbortController();
+    await cluster.propose("mail");
+    await cluster.outbox("last", (last) => (last === "mail" ? "sent" : undefined), { signal: ending.signal });
+    for await (const last of cluster.watch("last")) if (last === "sent") break;
+    ending.abort();
+    await rejects(cluster.outbox("last", undefined as never), "ERR_INVALID_OPTION");
+  },
   async faults({ cluster: { faults } }) {
     await rejects(faults.isolate("z"), "ERR_UNKNOWN_PEER");
     await rejects(faults.all({ drop: 2 }), "ERR_INVALID_OPTION");
