@@ -127,8 +127,8 @@ export interface StateMachine<Command = unknown, Result = unknown, Query = unkno
  * depth, so a change of one throws. A start is refused with `ERR_MACHINE_MODULE` if the class has a `#private` field,
  * or a field that cannot be frozen, such as a `Map`. Move that into `state`, or a constant out of the class.
  *
- * A peer does nothing else while it encodes `state`, which takes 35 to 50 ms per MB. Beyond 2 MB that risks an election:
- * use a {@link DurableStateMachine}, or a {@link StateMachine} whose `snapshot` is a generator.
+ * A peer answers no call while it encodes `state`, so beyond about 2 MB a leader hands over before a periodic snapshot.
+ * Beyond about 100 MB, use a {@link DurableStateMachine}.
  */
 export interface SimpleStateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown>
   extends Pick<StateMachine<Command, Result, Query, Answer>, "version" | "appliesSince" | "apply"> {

@@ -53,7 +53,9 @@ export async function runAccounts(context: ProgressContext, setting: Setting, si
   };
   const pay = () => session.propose({ id: Math.floor(Math.random() * size), amount: 1 }, LONG_TIMEOUT);
   const run = await closedLoop(supervisor, pay, { outstanding, warmUp, during, signal });
-  const incidents = cluster.incidents.take(run.incidents);
+  const all = cluster.incidents.take(run.incidents);
+  // A leader hands over before its snapshot of a large state, so a new one is no incident here.
+  const incidents = all.filter(({ kind }) => kind !== "election");
   const load = {
     "commits/s": run.applied / run.span.seconds,
     ...run.latencies.percentiles(99, 100),
@@ -61,6 +63,7 @@ export async function runAccounts(context: ProgressContext, setting: Setting, si
     "peak RSS MB": procNumber("self/status", /^VmHWM:\s+(\d+)/m) / 2 ** 10,
     "disk MB": cluster.diskMb(),
     snapshots,
+    "new leaders": all.find(({ kind }) => kind === "election")?.count ?? 0,
     failed: run.failures,
   };
 
