@@ -173,10 +173,11 @@ export function isPeriodic(reason: ReasonToSnapshot): boolean {
 }
 
 /** Whether the log has grown too long to wait for another peer. */
-function isOverdue({ log, stateBytes }: WaitFacts): boolean {
+function isOverdue({ log, stateBytes, turn }: WaitFacts): boolean {
   if (log === undefined) return false;
   const { index, last, steps, every, bytes, costs } = log;
-  if (bytes >= maxPostponedBytes(stateBytes) || (costs !== undefined && isReplayOverdue(costs))) return true;
+  if (bytes >= maxPostponedBytes(stateBytes)) return true;
+  if (costs !== undefined && isReplayOverdue(costs, turn?.mayHandOver === true && turn.isTaken)) return true;
   return Math.max(index - last, steps) >= MAX_POSTPONED * every && (costs === undefined || isTiny(costs));
 }
 

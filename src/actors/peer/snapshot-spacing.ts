@@ -16,6 +16,8 @@ const CHEAP_FACTOR = 10;
 const TINY_BYTES = 256 << 10;
 /** A snapshot that waits for another peer is overdue at this multiple of the longest replay. */
 const OVERDUE_FACTOR = 2;
+/** That multiple for a leader whose successor is still encoding. If the state has grown, that takes longer than expected. */
+const PATIENT_FACTOR = 4;
 /** The share of the store, which is not measured: saving a byte of a snapshot, and reading an entry of the log. */
 const BYTE_MS = 2e-6;
 const ENTRY_MS = 1e-3;
@@ -46,8 +48,8 @@ export function isReplayLong(costs: Costs): boolean {
 }
 
 /** Whether a snapshot must no longer wait for another peer. */
-export function isReplayOverdue(costs: Costs): boolean {
-  return replayMs(costs) >= OVERDUE_FACTOR * longestReplayMs(costs);
+export function isReplayOverdue(costs: Costs, awaitsSuccessor: boolean): boolean {
+  return replayMs(costs) >= (awaitsSuccessor ? PATIENT_FACTOR : OVERDUE_FACTOR) * longestReplayMs(costs);
 }
 
 function longestReplayMs(costs: Costs): number {

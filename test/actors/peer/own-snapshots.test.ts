@@ -107,7 +107,10 @@ describe("the reasons", () => {
     ["entries", { turn: LEADS, log: { ...QUIET, index: 1_000 } }, undefined],
     ["replay", { turn: LEADS, log: { ...QUIET, index: 1_000, costs: replayOf(199) } }, "handover"],
     ["replay", { turn: LEADS, log: { ...QUIET, index: 1_000, costs: replayOf(539) } }, "handover"],
-    ["replay", { turn: LEADS, log: { ...QUIET, costs: replayOf(541) } }, undefined],
+    ["replay", { turn: { ...LEADS, isTaken: false }, log: { ...QUIET, costs: replayOf(541) } }, undefined],
+    ["replay", { turn: FOLLOWS, log: { ...QUIET, costs: replayOf(541) } }, undefined],
+    ["replay", { turn: LEADS, log: { ...QUIET, costs: replayOf(1_079) } }, "handover"],
+    ["replay", { turn: LEADS, log: { ...QUIET, costs: replayOf(1_081) } }, undefined],
     ["bytes", { turn: FOLLOWS, log: { ...QUIET, bytes: 192 << 20 } }, undefined],
   ])("to wait: %s with %j gives %s", (reason, facts, wait) => {
     expect(reasonToWait(reason, { ...FREE, ...facts })).toBe(wait);

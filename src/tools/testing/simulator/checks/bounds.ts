@@ -4,8 +4,8 @@ import { expectThat } from "./violation.ts";
 /** The factor by which a peer may exceed `snapshotEvery` while it is sending a snapshot (see snapshot-reasons.ts). */
 const MAX_POSTPONED = 10;
 /** A spaced snapshot of any size is overdue after this many entries, and this many more for each of its bytes. */
-const OVERDUE_ENTRIES = 1_500_000;
-const OVERDUE_ENTRIES_PER_BYTE = 0.004;
+const OVERDUE_ENTRIES = 3_000_000;
+const OVERDUE_ENTRIES_PER_BYTE = 0.008;
 /** A smaller snapshot is never spaced (see snapshot-spacing.ts). */
 const TINY_BYTES = 256 << 10;
 /** How many entries a peer may apply while it takes a snapshot of many chunks. */
