@@ -5,6 +5,9 @@ import type { AnyStateMachine } from "../../machine/state-machine.ts";
 
 /** A field `state` whose snapshot has more pieces is large. Encoding these blocks a peer for about 30 ms. */
 const SMALL_PIECES = 64;
+/** A state of tiny values, such as a grid of digits, can have this many times as many pieces within `SMALL_BYTES`. */
+const DENSE_FACTOR = 4;
+const SMALL_BYTES = 1 << 20;
 
 /** How a peer schedules its periodic snapshots. */
 export interface SnapshotPolicy {
@@ -17,6 +20,11 @@ export interface SnapshotPolicy {
    * turns with those of the other peers; see snapshot-turns.ts.
    */
   readonly smallPieces?: number;
+}
+
+/** The `smallPieces` of the next snapshot. A state whose last one was small stays so unless it has grown. */
+export function smallPiecesAfter({ smallPieces }: SnapshotPolicy, last: { readonly bytes: number } | undefined) {
+  return smallPieces && last !== undefined && last.bytes < SMALL_BYTES ? DENSE_FACTOR * smallPieces : smallPieces;
 }
 
 /** The policy of a cluster with these settings. */

@@ -65,8 +65,11 @@ export interface LogFacts {
   readonly every: number;
   /** Undefined unless the snapshots are spaced by their costs. */
   readonly costs: Costs | undefined;
-  /** Whether this run has accepted a command. Until then a snapshot would bar the return to the previous release. */
-  readonly hasCommands: boolean;
+  /**
+   * Whether a long replay is a reason. It is none after an attempt that has failed, or until this run has accepted a
+   * command, since a snapshot would bar the return to the previous release.
+   */
+  readonly mayComeEarly: boolean;
   /** The peer's position among the members, and their number. */
   readonly position: number;
   readonly members: number;
@@ -141,7 +144,7 @@ export function reasonInLog(facts: LogFacts): ReasonToSnapshot | undefined {
     if (index >= nextSnapshot(last, every, position, members)) return "entries";
     if (steps >= every * stagger) return "steps";
   }
-  if (costs !== undefined && facts.hasCommands && isReplayLong(costs)) return "replay";
+  if (costs !== undefined && facts.mayComeEarly && isReplayLong(costs)) return "replay";
   if (bytes >= longLogBytes(storedBytes) * stagger) return "bytes";
   return bytes >= DURABLE_LOG_BYTES * stagger && durable?.isLogUnneeded ? "unneeded-log" : undefined;
 }

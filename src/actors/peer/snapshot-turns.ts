@@ -35,7 +35,10 @@ export interface TurnFacts {
   readonly isTaken: boolean;
 }
 
-type TurnRaft = Pick<Raft, "role" | "configuration" | "transferTarget" | "isCaughtUp" | "transferLeadership">;
+type TurnRaft = Pick<
+  Raft,
+  "role" | "commitIndex" | "configuration" | "transferTarget" | "isCaughtUp" | "transferLeadership"
+>;
 
 /** One peer's part in the turns. */
 export class SnapshotTurns {
@@ -43,6 +46,8 @@ export class SnapshotTurns {
   readonly #raft: TurnRaft;
   readonly #board: TurnBoard | undefined;
   #turn: Turn = "none";
+  /** The commit index when the turn last changed. */
+  #since = 0;
   #handovers = 0;
   #isTransferring = false;
 
@@ -69,6 +74,7 @@ export class SnapshotTurns {
   set(turn: Turn): void {
     if (turn === this.#turn) return;
     this.#turn = turn;
+    this.#since = this.#raft.commitIndex;
     this.#handovers = 0;
     this.#board?.publish(turn);
   }
@@ -79,7 +85,9 @@ export class SnapshotTurns {
     const wasTransferring = this.#isTransferring;
     this.#isTransferring = this.#raft.transferTarget !== undefined;
     if (this.#isTransferring || wasTransferring) return false;
-    const successor = this.#freeVoters(now).find(({ lastApplied, commitIndex }) => lastApplied === commitIndex);
+    // The report of a peer that is within a long command predates that command's commit.
+    const isReady = ({ lastApplied, commitIndex }: TurnReport) => lastApplied >= Math.max(commitIndex, this.#since);
+    const successor = this.#freeVoters(now).find(isReady);
     if (successor === undefined) return false;
     this.#handovers++;
     return this.#raft.transferLeadership(successor.id, now) === undefined;

@@ -114,11 +114,11 @@ export class Snapshotter {
     return this.#hasWorked && this.#encodeChunk(taker, now, start + BUDGET_MS);
   }
 
-  /** Like `step`, for an idle peer: there is no pause, and the chunks of one budget share a save. */
-  hurry(taker: ChunkSink, now: () => number): boolean {
+  /** Like `step`, without a pause. The chunks of one budget share a save. */
+  hurry(taker: ChunkSink, now: () => number, budgetMs = BUDGET_MS): boolean {
     this.#hasWorked = false;
     this.#pausedUntil = Number.NEGATIVE_INFINITY;
-    const deadline = now() + BUDGET_MS;
+    const deadline = now() + budgetMs;
     for (let at = 0; at < MAX_HURRIED_CHUNKS; at++) {
       const number = this.#chunks;
       if (this.#encodeChunk(taker, now, deadline)) return true;

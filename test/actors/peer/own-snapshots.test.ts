@@ -43,7 +43,7 @@ describe("nextSnapshot", () => {
 
 describe("the reasons", () => {
   const QUIET: LogFacts = {
-    ...{ every: 100, costs: undefined, hasCommands: true, position: 0, members: 3, last: 0, index: 10 },
+    ...{ every: 100, costs: undefined, mayComeEarly: true, position: 0, members: 3, last: 0, index: 10 },
     ...{ steps: 10, bytes: 0, storedBytes: 0, isNeeded: false, durable: undefined },
   };
   const DURABLE = { hasOutdatedBase: false, isLogUnneeded: false };
@@ -71,7 +71,7 @@ describe("the reasons", () => {
     [{ costs: replayOf(269) }, undefined],
     [{ costs: replayOf(271) }, "replay"],
     [{ costs: { ...replayOf(0), entries: 271_000 } }, "replay"],
-    [{ costs: replayOf(271), hasCommands: false }, undefined],
+    [{ costs: replayOf(271), mayComeEarly: false }, undefined],
     [{ costs: replayOf(0), bytes: 64 << 20 }, "bytes"],
     [{ steps: 100 }, "steps"],
     [{ bytes: 64 << 20 }, "bytes"],

@@ -13,6 +13,7 @@ class Timed {
   pieces = 50;
   /** The number of pieces that were read, over all snapshots. */
   read = 0;
+  fails = false;
   apply(ms: string): void {
     this.time.now += Number(ms);
   }
@@ -23,11 +24,12 @@ class Timed {
       this.read++;
       yield new Uint8Array(10_000);
     }
+    if (this.fails) throw new Error("not now");
   }
   restore(): void {}
 }
 
-const FREE: TurnReport = { turn: "none", commitIndex: 1, lastApplied: 1, snapshotIndex: 0 };
+const FREE: TurnReport = { turn: "none", commitIndex: 6, lastApplied: 6, snapshotIndex: 0 };
 
 function setUp(peers: readonly string[], more: Partial<DriverOptions> = {}) {
   const others: Record<string, TurnReport | undefined> = { b: FREE, c: FREE };
@@ -94,6 +96,13 @@ describe("spaced snapshots", () => {
     expect(peer.snapshots()).toEqual([27, 58]);
   });
 
+  it("do not come early after one has failed", () => {
+    const peer = spaced(10_000);
+    peer.machine.fails = true;
+    peer.commit(100, 10);
+    expect(peer.journal.filter((line) => line.includes("not now"))).toHaveLength(1);
+  });
+
   it("do not come at snapshotEvery while the replay is short", () => {
     const peer = spaced(6);
     peer.commit(100);
@@ -128,18 +137,20 @@ describe("the leader of a large state", () => {
     expect([peer.own.turn, peer.snapshots()]).toEqual(["none", [6]]);
   });
 
-  it.each<Partial<TurnReport>>([{ turn: "encoding" }, { turn: "waiting" }, { commitIndex: 2 }])(
-    "goes on serving while the others report %j, until the snapshot is overdue",
-    (report) => {
-      const peer = leader();
-      peer.others["b"] = peer.others["c"] = { ...FREE, ...report };
-      peer.commit(57);
-      expect([peer.driver.lastApplied, peer.driver.raft.transferTarget, peer.machine.read]).toEqual([59, undefined, 4]);
-      peer.commit(1);
-      peer.settle();
-      expect(peer.snapshots()).toEqual([60]);
-    },
-  );
+  it.each<Partial<TurnReport>>([
+    { turn: "encoding" },
+    { turn: "waiting" },
+    { commitIndex: 7 },
+    { commitIndex: 5, lastApplied: 5 },
+  ])("goes on serving while the others report %j, until the snapshot is overdue", (report) => {
+    const peer = leader();
+    peer.others["b"] = peer.others["c"] = { ...FREE, ...report };
+    peer.commit(57);
+    expect([peer.driver.lastApplied, peer.driver.raft.transferTarget, peer.machine.read]).toEqual([59, undefined, 4]);
+    peer.commit(1);
+    peer.settle();
+    expect(peer.snapshots()).toEqual([60]);
+  });
 
   it("takes the snapshot itself if no other voter is up", () => {
     const peer = leader();
@@ -147,6 +158,8 @@ describe("the leader of a large state", () => {
     peer.commit(4);
     peer.settle();
     expect([peer.snapshots(), peer.driver.raft.role]).toEqual([[6], "leader"]);
+    // Calls wait for each save, so the four chunks share them.
+    expect(peer.saves.filter(({ chunks }) => chunks.length > 0)).toHaveLength(2);
   });
 
   it("takes it itself after three handovers have failed", () => {
@@ -165,7 +178,8 @@ describe("the leader of a large state", () => {
     peer.requestSnapshot();
     peer.step();
     peer.settle();
-    peer.machine.pieces = 3;
+    // These are more than `smallPieces`, but the last snapshot has shown that they have few bytes.
+    peer.machine.pieces = 12;
     peer.commit(4);
     peer.settle();
     expect(peer.snapshots()).toEqual([2, 6]);
