@@ -22,8 +22,8 @@ describe.each([
     const lastIndex = async () => (await (await cluster.leader()).status()).lastIndex;
     const before = await lastIndex();
     await cluster.clock.advance(120_000);
-    // A renewal every ten seconds, and the opening of their session.
-    expect((await lastIndex()) - before).toBe(13);
+    // Twelve renewals, the opening of their session, and at most one sweep for a deadline that has just moved.
+    expect((await lastIndex()) - before).toBeOneOf([13, 14]);
     expect(first.signal.aborted).toBe(false);
     await first.release();
     expect(first.signal.reason).toMatchObject({ code: "ERR_ABORTED" });
