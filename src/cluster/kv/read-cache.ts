@@ -1,8 +1,9 @@
 import { fitted } from "../../base/system/memory-limit.ts";
+import { decode, packTransient } from "../../machine/codec/codec.ts";
 import { setImmediate } from "../../timers.ts";
 import type { LocalMap } from "../client/session-options.ts";
+import { fromKept, keptBytes, toKept } from "./kept-value.ts";
 import { entryWith } from "./map/cells.ts";
-import { sizeOf } from "./map/change-history.ts";
 import type { KeyValueEntry } from "./map/key-value-types.ts";
 import { SLOTS, sharedHashOf, slotOf } from "./map/write-counters.ts";
 
@@ -22,14 +23,14 @@ import { SLOTS, sharedHashOf, slotOf } from "./map/write-counters.ts";
  * command has hidden keys that were due by its own time.
  */
 
-/** About how much memory the entries may take. Beyond that, the cache begins anew. */
+/** How much memory the cache may take. */
 const MAX_BYTES = fitted(32 << 20);
 /** A larger entry is not kept. */
 const MAX_ENTRY_BYTES = MAX_BYTES / 256;
-/** The memory of an entry beside its key and value. */
-const ENTRY_BYTES = 192;
-/** A string takes up to twice its length, and an object about that multiple of its encoding. */
-const EXPANSION = 2;
+/** The memory beside the entries: a pointer and a hash for each slot, and a margin for the heap's own overhead. */
+const RESERVED_BYTES = 12 * SLOTS + MAX_BYTES / 16;
+/** The most memory of an entry beside its key and value: 88 bytes for its `Kept`, and 16 for each boxed number. */
+const ENTRY_BYTES = 88 + 6 * 16;
 /** After this many hits the event loop must run, or a loop that polls would starve the write that it waits for. */
 const HITS_PER_TURN = 1_024;
 
@@ -54,7 +55,7 @@ interface Kept {
   /** 0 for an absent key. */
   readonly version: number;
   readonly expiresAt: number | undefined;
-  /** No caller gets this object itself. */
+  /** In the form of `toKept`. */
   readonly value: unknown;
   readonly bytes: number;
 }
@@ -72,7 +73,9 @@ export class ReadCache {
   readonly #kept = new Array<Kept | undefined>(SLOTS).fill(undefined);
   /** For each slot, the hash of the last key that was answered. A miss thus touches no object. */
   readonly #hashes = new Int32Array(SLOTS);
-  #bytes = 0;
+  #bytes = RESERVED_BYTES;
+  /** The slot that was last emptied to make room. The slots take turns. */
+  #emptied = 0;
   #hits = 0;
   #turn: Promise<void> | undefined;
 
@@ -99,7 +102,7 @@ export class ReadCache {
     if (++this.#hits % HITS_PER_TURN === 0) this.#awaitTurn();
     const { value, version, expiresAt, index } = kept;
     return {
-      answer: version === 0 ? undefined : entryWith(key, copyOf(value), version, expiresAt),
+      answer: version === 0 ? undefined : entryWith(key, fromKept(value), version, expiresAt),
       index: Math.max(applied, index),
     };
   }
@@ -117,14 +120,22 @@ export class ReadCache {
     // Most absent keys are never read again, as are guessed tokens. Keeping them costs a third of the rate of such reads.
     if ((answer === undefined && !isRepeated) || !this.#map.counters.areComplete) return;
     const { value, version = 0, expiresAt } = answer ?? {};
-    const bytes = ENTRY_BYTES + EXPANSION * (key.length + sizeOf(value));
+    const bytes = ENTRY_BYTES + keptBytes(key) + keptBytes(value);
     if (bytes > MAX_ENTRY_BYTES) return;
-    this.#bytes += bytes - (this.#kept[slot]?.bytes ?? 0);
-    if (this.#bytes > MAX_BYTES) {
-      this.#kept.fill(undefined);
-      this.#bytes = bytes;
+    this.#empty(slot);
+    this.#bytes += bytes;
+    while (this.#bytes > MAX_BYTES) {
+      this.#emptied = (this.#emptied + 1) % SLOTS;
+      this.#empty(this.#emptied);
     }
-    this.#kept[slot] = { key, writes, expiries, index, version, expiresAt, value: copyOf(value), bytes };
+    // The caller's key may be a slice, which would keep its whole text alive. The decoder makes none.
+    const ownKey = answer?.key ?? (decode(packTransient(key)) as string);
+    this.#kept[slot] = { key: ownKey, writes, expiries, index, version, expiresAt, value: toKept(value), bytes };
+  }
+
+  #empty(slot: number): void {
+    this.#bytes -= this.#kept[slot]?.bytes ?? 0;
+    this.#kept[slot] = undefined;
   }
 
   #awaitTurn(): void {
@@ -135,14 +146,4 @@ export class ReadCache {
       }),
     );
   }
-}
-
-/** Copies a value as the decoder has made it. Unlike `structuredClone` and the decoder, this shares its strings. */
-function copyOf(value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(copyOf);
-  if (Object.getPrototypeOf(value) !== Object.prototype) return structuredClone(value);
-  const copy: Record<string, unknown> = { ...value };
-  for (const name of Object.keys(copy)) if (typeof copy[name] === "object") copy[name] = copyOf(copy[name]);
-  return copy;
 }

@@ -1,10 +1,12 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import { createWriteCounters, sharedHashOf, WriteCounters } from "../../../src/cluster/kv/map/write-counters.ts";
-import { ReadCache, type Stamp } from "../../../src/cluster/kv/read-cache.ts";
+import { type Read, ReadCache, type Stamp } from "../../../src/cluster/kv/read-cache.ts";
 import { durableKeyValueMap, type Supervisor } from "../../../src/index.ts";
+import { decode, pack } from "../../../src/machine/codec/codec.ts";
 import { checkLinearizable, History, type KeyValueInput, keyValueModel } from "../../../src/tools/testing/index.ts";
 import { allFollow, PATIENT, raftError, STEADY, startCluster } from "../../actors/fixtures/cluster.ts";
+import { bufferBytes } from "../../machine/fixtures/buffer-bytes.ts";
 import { inSession } from "../../soak/chaos-clients.ts";
 
 describe("the cache", () => {
@@ -37,11 +39,58 @@ describe("the cache", () => {
     expect(isHitAt(0)).toBe(false);
   });
 
-  test("is bounded", () => {
-    const { keep, isHit } = cacheWith({ value: "x".repeat(10_000) });
+  test("gives each hit its own copy of any value", () => {
+    const create = () => ({ b: [{ at: new Date(1) }, null, undefined], 7: Uint8Array.of(1), a: [1n, 0.5, "\ufeffé"] });
+    const value = create();
+    const { cache, keep } = cacheWith({ value });
+    const hit = () => (cache.find("k") as Read).answer?.value as typeof value;
+    keep("k");
+    for (const modified of [value, hit()]) {
+      modified.b[0]?.at.setTime(2);
+      modified[7].fill(2);
+      modified.a.pop();
+    }
+    expect(hit()).toStrictEqual(create());
+  });
+
+  test("is bounded, and stays full", () => {
+    const { keep, isHit } = cacheWith({ value: "x".repeat(20_000) });
     const keys = Array.from({ length: 4_000 }, (_, at) => `k${at}`);
     for (const key of keys) keep(key);
-    expect(keys.filter(isHit).length).toBeLessThan(2_000);
+    expect(keys.filter(isHit).length).toBeLessThan(1_700);
+    expect(keys.filter(isHit).length).toBeGreaterThan(1_400);
+  });
+
+  const cutFromText = (at: number) => Buffer.alloc(50_000, `${at}/`).toString().slice(0, 40);
+  const track = Array.from({ length: 500 }, (_, at) => [at % 100, at % 7]);
+  const shortKey = (at: number) => `k${at}`;
+  const recordWithOwnNames = (at: number) =>
+    Object.fromEntries(Array.from({ length: 200 }, (_, field) => [`${at}/${field}`, field % 2 ? 0.5 : null]));
+
+  test.each<[string, number, (at: number) => string, (at: number) => unknown]>([
+    ["nested arrays", 1_200, shortKey, () => track],
+    ["records with a number as a name", 6_000, shortKey, () => ({ 1000: true })],
+    ["keys that were cut from a text", 1_500, cutFromText, () => true],
+    ["absent keys that were cut from a text", 1_500, cutFromText, () => undefined],
+    ["values that were cut from a text", 1_500, shortKey, cutFromText],
+    ["records with names of their own", 2_000, shortKey, recordWithOwnNames],
+    ["strings beyond Latin-1", 600, shortKey, () => "€".padEnd(50_000, "x")],
+    ["byte arrays and dates", 2_500, shortKey, () => Array.from({ length: 50 }, () => [Uint8Array.of(1), new Date(1)])],
+  ])("keeps at most 32 MiB of %s", (_, count, keyAt, valueAt) => {
+    const usedBytes = () => bufferBytes() + process.memoryUsage().heapUsed;
+    const before = usedBytes();
+    const { cache, isHit } = cacheWith({ value: undefined });
+    for (let at = 0; at < count; at++) {
+      const [key, value] = [keyAt(at), valueAt(at)];
+      const answer = decode(pack(value === undefined ? undefined : { key, value, version: 1 })) as Read["answer"];
+      const read = { answer, index: 5 };
+      const stamp = cache.find(key) as Stamp;
+      cache.keep(key, stamp, read);
+      // An absent key is kept when it is read again.
+      if (value === undefined) cache.keep(key, stamp, read);
+    }
+    expect(usedBytes() - before).toBeLessThan(32 << 20);
+    expect(isHit(keyAt(count - 1))).toBe(true);
   });
 });
 
