@@ -1,25 +1,23 @@
 import { inspect } from "node:util";
 import { decodeWithin, packTransient } from "../../../machine/codec/codec.ts";
-import { endOfPlain, textHead, textLength, uintAt } from "../../../machine/codec/msgpack.ts";
-import type { Cell } from "./cells.ts";
+import { endOfPlain, endOfValue, textHead, textLength, uintAt } from "../../../machine/codec/msgpack.ts";
+import { type Cell, entryWith } from "./cells.ts";
 import { hashOf, hashOfText } from "./key-hash.ts";
 import type { KeyValueEntry } from "./key-value-types.ts";
 import type { Chunk } from "./row-arena.ts";
 
 /*
  * A row is an entry of the key-value map as bytes, in snapshots and in memory: the encoded array of its key, version
- * and value. The value comes last, so that key and version can be read without decoding it.
- *
- * The row of an entry with a deadline has that as a fourth item. It occurs only in snapshots: in memory, such an entry is
- * an object.
+ * and value, and of its deadline if it has one. Key and version can be read without touching the value. To read the
+ * deadline, the value is skipped but not decoded.
  */
 
-/** The first byte of a row in memory: that of an encoded array with three items. */
+/** The first byte of a row: that of an encoded array with three items, or with four. */
 export const ROW = 0x93;
-const ROW_WITH_DEADLINE = 0x94;
+export const ROW_WITH_DEADLINE = 0x94;
 const NOT_ASCII = 0x80;
 
-/** A cell that is a view of a row. It decodes its key, version and value each time they are read. */
+/** A cell that is a view of a row. It decodes a field each time it is read. */
 class RowCell implements Cell {
   readonly #bytes: Uint8Array;
   readonly #start: number;
@@ -40,15 +38,18 @@ class RowCell implements Cell {
   }
 
   get value(): unknown {
-    const at = versionAt(this.#bytes, this.#start);
-    const end = endOfPlain(this.#bytes, at);
-    return decodeWithin(this.#bytes, end, this.#end);
+    const [bytes, start] = [this.#bytes, this.#start];
+    return decodeWithin(bytes, valueAt(bytes, start), bytes[start] === ROW ? this.#end : deadlineAt(bytes, start));
+  }
+
+  get expiresAt(): number | undefined {
+    return deadlineIn(this.#bytes, this.#start, this.#end);
   }
 
   entry(): KeyValueEntry {
     const row = decodeWithin(this.#bytes, this.#start, this.#end);
-    const [key, version, value] = row as [string, number, unknown];
-    return { key, value, version };
+    const [key, version, value, expiresAt] = row as [string, number, unknown, number?];
+    return entryWith(key, value, version, expiresAt);
   }
 
   row(): Uint8Array {
@@ -66,16 +67,23 @@ export function packRow({ key, version, value, expiresAt }: Cell): Uint8Array {
   return packTransient(expiresAt === undefined ? [key, version, value] : [key, version, value, expiresAt]);
 }
 
-/** Decodes the row of an entry with a deadline. Undefined for any other row. */
-export function entryWithDeadline(bytes: Uint8Array, start: number, end: number): KeyValueEntry | undefined {
-  if (bytes[start] !== ROW_WITH_DEADLINE) return undefined;
-  const [key, version, value, expiresAt] = decodeWithin(bytes, start, end) as [string, number, unknown, number];
-  return { key, value, version, expiresAt };
+/** The deadline of the row from `start` to `end`; undefined if it has none. */
+export function deadlineIn(bytes: Uint8Array, start: number, end: number): number | undefined {
+  return bytes[start] === ROW ? undefined : (decodeWithin(bytes, deadlineAt(bytes, start), end) as number);
+}
+
+function valueAt(bytes: Uint8Array, start: number): number {
+  return endOfPlain(bytes, versionAt(bytes, start));
+}
+
+function deadlineAt(bytes: Uint8Array, start: number): number {
+  return endOfValue(bytes, valueAt(bytes, start));
 }
 
 /** @throws Error if the bytes from `start` to `end` do not begin with a valid row header. */
 export function checkRow(bytes: Uint8Array, start: number, end: number): void {
-  const isRow = bytes[start] === ROW && textHead(bytes, start + 1) > 0 && versionAt(bytes, start) < end;
+  const isArray = bytes[start] === ROW || bytes[start] === ROW_WITH_DEADLINE;
+  const isRow = isArray && textHead(bytes, start + 1) > 0 && versionAt(bytes, start) < end;
   if (!isRow) throw new Error(`not a valid record: ${inspect(bytes.subarray(start, Math.min(end, start + 8)))}`);
 }
 

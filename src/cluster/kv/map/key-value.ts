@@ -1,9 +1,10 @@
 import { strictOptions } from "../../../base/options/option-names.ts";
 import { runningEntry } from "../../../machine/clock/command-clock.ts";
+import { decodeWithin } from "../../../machine/codec/codec.ts";
 import { RowFinder } from "../../../machine/codec/rows.ts";
 import { Source } from "../../../machine/codec/source.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
-import { isFirstEdition } from "../../../machine/release/edition.ts";
+import { isFirstEdition, isSinceThirdEdition } from "../../../machine/release/edition.ts";
 import { noteBuiltIn, noteMapClass } from "../../../machine/release/kinds.ts";
 import type { ApplyContext, Restoration, StateMachine } from "../../../machine/state-machine.ts";
 import { wallNow } from "../../../timers.ts";
@@ -39,6 +40,8 @@ export interface KeyValueMapOptions {
 
 /** What a map reads of an `ApplyContext`. Without `time` it takes that of the running command, or else the clock's. */
 export type MapContext = Pick<ApplyContext, "index"> & Partial<Pick<ApplyContext, "time">>;
+
+type PutResult = KeyValueResult<KeyValueWrite & { op: "put" | "set" }>;
 
 /** The default `time` of a {@link MapContext}, since a subclass need not pass its context on. */
 export function presentTime(): number {
@@ -82,26 +85,35 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     command: KeyValueCommand,
     { index, time = presentTime() }: MapContext = { index: this.#index + 1 },
   ): KeyValueResult {
+    return this.#execute(command, index, time);
+  }
+
+  #execute(command: KeyValueCommand, index: number, time: number): KeyValueResult {
     this.#advanceTo(index);
     return execute(this.#cells, command, { index, time, history: this.#history, counters: this.#counters });
   }
 
-  /**
-   * Applies a put, or a set without a version, if its key is ASCII, it has no `ttlMs`, and no key is due. Most commands
-   * are of this kind.
-   */
+  /** Applies a put, or a set without a version, if its key is ASCII. Most commands are of this kind. */
   applyEncoded(
     bytes: Uint8Array,
     start: number,
     end: number,
     { index, time = presentTime() }: MapContext = { index: this.#index + 1 },
-  ): KeyValueResult<KeyValueWrite & { op: "put" | "set" }> | undefined {
+  ): PutResult | undefined {
     const source = this.#source;
     const put = this.#put;
-    const { size, firstDeadline, expiredAt } = this.#cells;
-    if (firstDeadline <= Math.max(time, expiredAt)) return undefined;
     source.switchTo(bytes);
-    if (!readPut(source, start, end, put) || !this.#cells.put(source, put, index, this.#history)) return undefined;
+    if (!readPut(source, start, end, put) || (put.ttlMs > 0 && !isSinceThirdEdition())) return undefined;
+    const { size, firstDeadline, expiredAt } = this.#cells;
+    const now = firstDeadline === Number.POSITIVE_INFINITY ? time : Math.max(time, expiredAt);
+    put.expiresAt = put.ttlMs > 0 ? Math.ceil(now) + Math.ceil(put.ttlMs) : 0;
+    if (firstDeadline <= now) {
+      // Only `execute` has the rules for due keys.
+      const result = this.#execute(decodeWithin(bytes, start, end) as KeyValueCommand, index, time);
+      this.#cells.keepAsRow(source, put);
+      return result as PutResult;
+    }
+    if (!this.#cells.put(source, put, index, this.#history)) return undefined;
     this.#counters?.addWrite(sharedHashOfText(bytes, put.text, put.keyEnd));
     this.#advanceTo(index);
     return put.wantsVersion ? { ok: true, version: put.version } : this.#cells.size === size;

@@ -1,7 +1,8 @@
+import { packTransient } from "../../../machine/codec/codec.ts";
 import { uintBytes, uintIn, writeUintBefore } from "../../../machine/codec/msgpack.ts";
 import type { Source } from "../../../machine/codec/source.ts";
 import type { EncodedPut } from "./encoded-put.ts";
-import { ROW } from "./key-value-row.ts";
+import { ROW, ROW_WITH_DEADLINE } from "./key-value-row.ts";
 import type { Chunk } from "./row-arena.ts";
 
 /*
@@ -11,13 +12,20 @@ import type { Chunk } from "./row-arena.ts";
 
 /** Shorter values are copied word by word, which is faster than creating a view of them. */
 const MIN_VIEWED_BYTES = 96;
+/** The size of an encoded float64. */
+const MAX_DEADLINE_BYTES = 9;
+
+/** The most bytes that the row of a put takes. Its first byte and its version fit into those of the name `value`. */
+export function maxRowBytes({ key, end, expiresAt }: EncodedPut): number {
+  return end - key + (expiresAt === 0 ? 0 : MAX_DEADLINE_BYTES);
+}
 
 /**
  * Appends the row of a put to the chunk, and records its offset in `put.row`.
  * @returns the size of the row.
  */
 export function appendRow(chunk: Chunk, source: Source, put: EncodedPut): number {
-  const { key, keyEnd, value, end, version } = put;
+  const { key, keyEnd, value, end, version, expiresAt } = put;
   const { view } = chunk;
   const head = 1 + keyEnd - key + uintBytes(version);
   const start = chunk.next;
@@ -25,10 +33,19 @@ export function appendRow(chunk: Chunk, source: Source, put: EncodedPut): number
   // Written back to front, since each step may overwrite up to three bytes before its target.
   writeUintBefore(view, start + head, version);
   copyWords(source.view, key, keyEnd, view, start + 1);
-  view.setUint8(start, ROW);
-  chunk.append(head + end - value);
+  view.setUint8(start, expiresAt === 0 ? ROW : ROW_WITH_DEADLINE);
+  let size = head + end - value;
+  if (expiresAt !== 0) size += writeDeadline(chunk, start + size, expiresAt);
+  chunk.append(size);
   put.row = start;
-  return head + end - value;
+  return size;
+}
+
+/** @returns its size. */
+function writeDeadline(chunk: Chunk, at: number, expiresAt: number): number {
+  const deadline = packTransient(expiresAt);
+  chunk.bytes.set(deadline, at);
+  return deadline.length;
 }
 
 function copyValue(source: Source, start: number, end: number, chunk: Chunk, at: number): void {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { emptyPut, readPut } from "../../../../src/cluster/kv/map/encoded-put.ts";
+import { MAX_TTL_MS } from "../../../../src/cluster/kv/map/key-value-types.ts";
 import { decode, pack } from "../../../../src/machine/codec/codec.ts";
 import { Source } from "../../../../src/machine/codec/source.ts";
 
@@ -34,6 +35,8 @@ describe("the bytes of a put", () => {
     expect(read({ op: "put", key, value })).toEqual({ key, value });
     expect(read({ op: "set", key, value })).toEqual({ key, value });
     expect(read({ op: "set", key, value, version: undefined })).toEqual({ key, value });
+    expect(read({ op: "put", key, value, ttlMs: 1 })).toEqual({ key, value });
+    expect(read({ op: "set", key, value, ttlMs: 2 ** 33 + 0.5 })).toEqual({ key, value });
   });
 
   test.each<[string, unknown]>([
@@ -46,7 +49,13 @@ describe("the bytes of a put", () => {
     ["a key that is no text", { op: "put", key: 5, value: "v" }],
     ["a long key", { op: "put", key: "x".repeat(256), value: "v" }],
     ["undefined", { op: "put", key: "k", value: undefined }],
-    ["a deadline", { op: "put", key: "k", value: "v", ttlMs: 1 }],
+    ["a deadline and a condition", { op: "set", key: "k", value: "v", ttlMs: 1, version: 0 }],
+    ["a deadline for undefined", { op: "put", key: "k", value: undefined, ttlMs: 1 }],
+    ["another name than ttlMs", { op: "put", key: "k", value: "v", ttlms: 1 }],
+    ...[0, -1, Number.NaN, MAX_TTL_MS + 1, null, "1", 1n, [1]].map((ttlMs): [string, unknown] => [
+      `a ttlMs of the ${typeof ttlMs} ${ttlMs}`,
+      { op: "put", key: "k", value: "v", ttlMs },
+    ]),
     ["a deep value", { op: "put", key: "k", value: JSON.parse(`${"[".repeat(33)}${"]".repeat(33)}`) }],
     ["no object", "put"],
   ])("must be decoded as usual: %s", (_, command) => {

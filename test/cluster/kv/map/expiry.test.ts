@@ -11,7 +11,7 @@ import type {
   KeyValueWrite,
 } from "../../../../src/cluster/kv/map/key-value-types.ts";
 import { runAsCommand } from "../../../../src/machine/clock/command-clock.ts";
-import { pack } from "../../../../src/machine/codec/codec.ts";
+import { decode, pack } from "../../../../src/machine/codec/codec.ts";
 import { Overlay } from "../../../../src/machine/overlay.ts";
 import { setEdition } from "../../../../src/machine/release/edition.ts";
 
@@ -20,19 +20,25 @@ interface Subject {
   query<Answer>(query: KeyValueQuery): Answer;
 }
 
-/** @param restores whether each command runs on a new instance that has restored a snapshot. */
-function inMemory(restores = false): Subject {
+/**
+ * @param restores whether each command runs on a new instance that has restored a snapshot.
+ * @param decodes whether `applyEncoded` is never called.
+ */
+function inMemory({ restores = false, decodes = false } = {}): Subject & { snapshot(): Uint8Array[] } {
   let [map, index] = [new KeyValueMap(), 0];
+  const snapshot = () => Array.from(map.snapshot(), (chunk) => new Uint8Array(chunk));
   return {
     apply(command, time) {
       if (restores) {
-        const chunks = Array.from(map.snapshot(), (chunk) => new Uint8Array(chunk));
+        const chunks = snapshot();
         map = new KeyValueMap();
         map.restore(chunks);
       }
       const [bytes, context] = [pack(command), { index: ++index, time }];
-      return map.applyEncoded(bytes, 0, bytes.length, context) ?? map.apply(command, context);
+      const result = decodes ? undefined : map.applyEncoded(bytes, 0, bytes.length, context);
+      return result ?? map.apply(decode(bytes) as KeyValueCommand, context);
     },
+    snapshot,
     query: <Answer>(query: KeyValueQuery) => map.query(query) as Answer,
   };
 }
@@ -116,7 +122,7 @@ function outcomeOf(subject: Subject, ...call: Parameters<Subject["apply"]>) {
 
 test("all maps follow the rules of deadlines, agree with each other, and repeat no version", async () => {
   const property = fc.property(steps, (drawn) => {
-    const [oracle, subjects] = [new Oracle(), [inMemory(), inMemory(true), durable()]];
+    const [oracle, subjects] = [new Oracle(), [inMemory(), inMemory({ restores: true }), durable()]];
     let time = 1_000;
     for (const [one, elapsedMs] of drawn) {
       time += elapsedMs;
@@ -151,6 +157,58 @@ test("all maps follow the rules of deadlines, agree with each other, and repeat 
     expect(watched).toEqual(new Set(oracle.entries.keys()));
   });
   await fc.assert(property, { numRuns: 150 });
+});
+
+test("the map in memory has the same state whether it is given its commands as bytes or decoded", () => {
+  onTestFinished(() => setEdition());
+  const put = fc.record(
+    {
+      op: fc.constantFrom("put", "set"),
+      key,
+      value: fc.constantFrom<unknown>("x".repeat(200), 2 ** 40, [new Date(1e12), { a: Uint8Array.of(1) }, undefined]),
+      ttlMs: fc.oneof(ttlMs, fc.constantFrom(0.5, 200, 70_000, 2 ** 33, 0, null)),
+    },
+    { requiredKeys: ["op", "key", "value"] },
+  ) as fc.Arbitrary<KeyValueCommand>;
+  const step = fc.record({
+    one: fc.oneof(put, command),
+    elapsedMs: fc.constantFrom(0, 0, 0.25, 5, 40, -20),
+    edition: fc.constantFrom(undefined, undefined, undefined, 1),
+  });
+  // These times give deadlines in each encoding of a number.
+  const starts = fc.constantFrom(100, 65_500, 2 ** 32 - 50, 1.8e12);
+  const property = fc.property(starts, fc.array(step, { maxLength: 50, size: "max" }), (start, drawn) => {
+    const [decoded, encoded, restored] = [inMemory({ decodes: true }), inMemory(), inMemory({ restores: true })];
+    let time = start;
+    for (const { one, elapsedMs, edition } of drawn) {
+      time += elapsedMs;
+      setEdition(edition);
+      const [expected, ...others] = [decoded, encoded, restored].map((map) => ({
+        outcome: outcomeOf(map, one, time),
+        page: map.query({ op: "scan" }),
+        digest: map.query({ op: "digest" }),
+        snapshot: Buffer.concat(map.snapshot()).toString("hex"),
+      }));
+      expect(others).toStrictEqual([expected, expected]);
+    }
+    expect(encoded.query({ op: "changes", after: 0 })).toEqual(decoded.query({ op: "changes", after: 0 }));
+  });
+  fc.assert(property, { numRuns: 150 });
+});
+
+test.each([
+  ["a put", {}, 100],
+  ["a put while another key is due", {}, 200],
+  ["a restore", { restores: true }, 100],
+])("the map in memory keeps a value with a deadline as bytes after %s", (_, options, time) => {
+  const map = inMemory(options);
+  map.apply({ op: "put", key: "other", value: 1, ttlMs: 10 }, 100);
+  map.apply({ op: "put", key: "k", value: { a: [1] }, ttlMs: 10 }, time);
+  map.apply({ op: "sweep" }, time);
+  // Bytes are decoded anew for each read.
+  const [first, second] = [map.query({ op: "get", key: "k" }), map.query({ op: "get", key: "k" })];
+  expect(first).toEqual({ a: [1] });
+  expect(second).not.toBe(first);
 });
 
 describe.each([
