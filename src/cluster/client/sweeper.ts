@@ -14,8 +14,11 @@ import { WatchRounds } from "./watch-rounds.ts";
 const QUERY_PAUSE_MS = 100;
 /** In a backlog, this many sweeps share one round trip and one write to the disk. */
 const SWEEPS_PER_STEP = 4;
-/** The pause after such a step, as a multiple of its duration. The sweeper sees only the calls of its own process. */
-const PAUSE_FACTOR = { idle: 1, busy: 4 } as const;
+/**
+ * The pause after such a step, as a multiple of its duration. The cluster is busy if a call of this process waits, or the
+ * log has gained other entries since the last step.
+ */
+const PAUSE_FACTOR = { idle: 0.1, busy: 4 } as const;
 const SENDING: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true };
 
 /** What a sweeper needs from its client. */
@@ -41,6 +44,8 @@ export class Sweeper {
   readonly #command = wholeOf(new Uint8Array(pack(OWN_SWEEP)));
   readonly #ended = new AbortController();
   #hasBacklog = false;
+  /** The entry of the last sweep. */
+  #index = 0;
 
   constructor({ proposer, retryMs, warn, timer }: SweeperHost) {
     this.#proposer = proposer;
@@ -75,7 +80,9 @@ export class Sweeper {
     const sweeps = Array.from({ length: this.#hasBacklog ? SWEEPS_PER_STEP : 1 }, () => this.#sweep());
     const last = (await Promise.all(sweeps)).at(-1) as Proposed;
     this.#hasBacklog = last.result === true;
-    const factor = pending.count > 0 ? PAUSE_FACTOR.busy : PAUSE_FACTOR.idle;
+    const isBusy = pending.count > 0 || last.index > this.#index + sweeps.length;
+    this.#index = last.index;
+    const factor = isBusy ? PAUSE_FACTOR.busy : PAUSE_FACTOR.idle;
     if (this.#hasBacklog) await sleep(clock, factor * (clock.now() - began), this.#ended.signal);
     return last;
   }

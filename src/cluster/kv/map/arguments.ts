@@ -4,6 +4,7 @@ import { isObject } from "../../../base/is-object.ts";
 import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { type OptionNames, strictOptions } from "../../../base/options/option-names.ts";
 import { isWellFormed } from "../../../machine/codec/well-formed.ts";
+import { isTtl } from "./expiry.ts";
 import {
   type KeyValueCommand,
   type KeyValueQuery,
@@ -118,7 +119,7 @@ export function checkAmount(by: unknown): number {
 }
 
 export function checkTtl(ttlMs: unknown): number {
-  if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= MAX_TTL_MS) return ttlMs;
+  if (isTtl(ttlMs)) return ttlMs;
   throw invalid("ttlMs", `milliseconds above 0, up to ${MAX_TTL_MS}`, ttlMs);
 }
 

@@ -1,8 +1,8 @@
 import { decodeWithin } from "../../../machine/codec/codec.ts";
 import { endOfDecodable } from "../../../machine/codec/msgpack.ts";
 import type { Source } from "../../../machine/codec/source.ts";
+import { isTtl } from "./expiry.ts";
 import { hashOfText } from "./key-hash.ts";
-import { MAX_TTL_MS } from "./key-value-types.ts";
 
 /** The offsets of a put's key and value in the bytes of its encoded command. */
 export interface EncodedPut {
@@ -116,7 +116,7 @@ function ttlOf(bytes: Uint8Array, start: number, end: number): number {
   const at = start + TTL.length;
   if (!hasAt(bytes, start, TTL) || endOfDecodable(bytes, at, end) !== end) return 0;
   const ttlMs = decodeWithin(bytes, at, end);
-  return typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= MAX_TTL_MS ? ttlMs : 0;
+  return isTtl(ttlMs) ? ttlMs : 0;
 }
 
 function isNoVersion(bytes: Uint8Array, start: number, end: number): boolean {

@@ -1,5 +1,6 @@
 import type { Cell, Cells, Deadline, WritableCells } from "./cells.ts";
 import { removeCell } from "./cells.ts";
+import { MAX_TTL_MS } from "./key-value-types.ts";
 
 /*
  * Keys with a deadline. Only the log's time decides, so all peers agree, and a clock that is set back changes nothing.
@@ -22,10 +23,17 @@ const SWEEP_EVERY_MS = 100;
 
 /** Enough hexadecimal digits for any safe integer. */
 const DEADLINE_DIGITS = 14;
+/** Half of those digits make a small integer. V8 prints two of these in a third of the time of one large number. */
+const HALF_DIGITS = DEADLINE_DIGITS / 2;
+const HALF = 16 ** HALF_DIGITS;
 
 /** The key of a deadline in an index. Such keys sort by time, and then by the entry's key. */
 export function deadlineKey(expiresAt: number, key = ""): string {
-  return expiresAt.toString(16).padStart(DEADLINE_DIGITS, "0") + key;
+  return hexOf(Math.floor(expiresAt / HALF)) + hexOf(expiresAt % HALF) + key;
+}
+
+function hexOf(half: number): string {
+  return (half | 0).toString(16).padStart(HALF_DIGITS, "0");
 }
 
 /** The inverse of {@link deadlineKey}. */
@@ -42,6 +50,21 @@ export function removeDue(cells: Cells & Expiring, writer: WritableCells, time: 
   for (const { key } of due) removeCell(writer, key, writer.get(key)?.version ?? 0);
   cells.firstDeadline = first[due.length]?.expiresAt ?? Number.POSITIVE_INFINITY;
   if (cells.firstDeadline <= time) cells.expiredAt = time;
+}
+
+/** The time by which a command treats keys as due. It never precedes that by which an earlier one has. */
+export function commandTime(cells: Cells, firstDeadline: number, time: number): number {
+  return firstDeadline === Number.POSITIVE_INFINITY ? time : Math.max(time, cells.expiredAt);
+}
+
+/** Whether a value is a valid `ttlMs`. */
+export function isTtl(ttlMs: unknown): ttlMs is number {
+  return typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= MAX_TTL_MS;
+}
+
+/** The deadline that a command gives a key at its {@link commandTime}. */
+export function deadlineAt(time: number, ttlMs: number): number {
+  return Math.ceil(time) + Math.ceil(ttlMs);
 }
 
 /** When the cluster should sweep next; Infinity if no key has a deadline. */

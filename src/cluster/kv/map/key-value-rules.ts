@@ -10,8 +10,11 @@ import { isOwnSweep, NEXT_SWEEP } from "../../../machine/sweeps.ts";
 import { type Cell, type Cells, entryWith, removeCell, type WritableCells } from "./cells.ts";
 import { type ChangeHistory, sizeOf } from "./change-history.ts";
 import {
+  commandTime,
+  deadlineAt,
   type Expiring,
   isDue,
+  isTtl,
   LiveCells,
   nextSweep,
   REMOVED_BY_COMMAND,
@@ -72,7 +75,7 @@ export function execute(
 ): KeyValueResult {
   const tracked = new TrackedCells(cells, execution);
   const { firstDeadline } = cells;
-  const time = firstDeadline === Number.POSITIVE_INFINITY ? execution.time : Math.max(execution.time, cells.expiredAt);
+  const time = commandTime(cells, firstDeadline, execution.time);
   if (time < firstDeadline) return run(tracked, command, time);
   const live = new LiveCells(tracked, time);
   const result = run(live, command, time);
@@ -241,7 +244,7 @@ function keptDeadline(before: Cell | undefined, command: WithTtl, time: number):
 }
 
 function deadlineIn(op: string, ttlMs: number, time: number): number {
-  if (typeof ttlMs === "number" && ttlMs > 0 && ttlMs <= MAX_TTL_MS) return Math.ceil(time) + Math.ceil(ttlMs);
+  if (isTtl(ttlMs)) return deadlineAt(time, ttlMs);
   throw new Error(`${op}: ttlMs: expected milliseconds above 0, up to ${MAX_TTL_MS}, got ${inspect(ttlMs)}`);
 }
 

@@ -10,6 +10,7 @@ import type { ApplyContext, Restoration, StateMachine } from "../../../machine/s
 import { wallNow } from "../../../timers.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { emptyPut, readPut } from "./encoded-put.ts";
+import { commandTime, deadlineAt } from "./expiry.ts";
 import { answer, chunks, execute, needsOrder, readHead } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
@@ -104,9 +105,9 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     const put = this.#put;
     source.switchTo(bytes);
     if (!readPut(source, start, end, put) || (put.ttlMs > 0 && !isSinceThirdEdition())) return undefined;
-    const { size, firstDeadline, expiredAt } = this.#cells;
-    const now = firstDeadline === Number.POSITIVE_INFINITY ? time : Math.max(time, expiredAt);
-    put.expiresAt = put.ttlMs > 0 ? Math.ceil(now) + Math.ceil(put.ttlMs) : 0;
+    const { size, firstDeadline } = this.#cells;
+    const now = commandTime(this.#cells, firstDeadline, time);
+    put.expiresAt = put.ttlMs > 0 ? deadlineAt(now, put.ttlMs) : 0;
     if (firstDeadline <= now) {
       // Only `execute` has the rules for due keys.
       const result = this.#execute(decodeWithin(bytes, start, end) as KeyValueCommand, index, time);
