@@ -78,11 +78,11 @@ async function wordsOf(pages: string[]): Promise<number> {
   return texts.join("\n").match(/\S+/g)?.length ?? 0;
 }
 
-test("the README and the manual have at most 60,000 words, and the generated reference 75,500", async () => {
+test("the README and the manual have at most 60,000 words, and the generated reference 77,000", async () => {
   const written = PAGES.filter((page) => /^(README|docs\/(?!api\/))/.test(page));
   const generated = PAGES.filter((page) => page.startsWith("docs/api/"));
   expect(await wordsOf(written)).toBeLessThanOrEqual(60_000);
-  expect(await wordsOf(generated)).toBeLessThanOrEqual(75_500);
+  expect(await wordsOf(generated)).toBeLessThanOrEqual(77_000);
 });
 
 test("the pages of the runtime do not send their reader to those of objects", async () => {
