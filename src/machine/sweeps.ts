@@ -29,9 +29,9 @@ export const SWEEP_TIMER: unique symbol = Symbol.for("flotilla.sweepTimer");
 /** Answers {@link NEXT_SWEEP}. @param state that of a durable map. */
 export type SweepTimer = (state?: StateReader) => number;
 
-/** Whether a decoded command is {@link OWN_SWEEP}. */
+/** Whether a decoded command is {@link OWN_SWEEP}. An app may pass on any input, so the mark alone must bypass nothing. */
 export function isOwnSweep(command: unknown): boolean {
-  return isObject(command) && OWN in command;
+  return isObject(command) && OWN in command && "op" in command && command.op === OWN_SWEEP.op;
 }
 
 /** Whether an encoded command is {@link OWN_SWEEP}. */

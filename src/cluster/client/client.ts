@@ -167,7 +167,7 @@ export class Client implements SessionHost {
     };
     this.proposer.onDeadline = () => {
       const { proposer, retryMs, warn } = this;
-      if (backend.sweeps) this.#sweeper ??= new Sweeper({ proposer, retryMs, warn, timer: backend.alarmTimer });
+      if (backend.sweeps) this.#sweeper ??= new Sweeper({ proposer, retryMs, warn });
     };
     this.#backend = backend;
     this.#kind = kindOf(options.machine);
@@ -314,9 +314,9 @@ export class Client implements SessionHost {
     if (typeof handle !== "function")
       throw invalidOption("outbox: handle", "a function that returns a command", handle);
     const watch = this.#watchOf(query, options, OUTBOX);
-    const session = this.session({});
+    const [session, stopped] = [this.session({}), this.stopped];
     const propose = (command: unknown) => session.propose(command, { timeoutMs: Number.POSITIVE_INFINITY });
-    const host = { ...this.#attemptsHost(watch), handle: (item: unknown) => handle(item as never), propose };
+    const host = { ...this.#attemptsHost(watch), handle: (item: unknown) => handle(item as never), propose, stopped };
     await begin(new Outbox(host, watch, query), this.#outboxes);
   }
 

@@ -1,6 +1,7 @@
 import { RaftError } from "../../base/errors/errors.ts";
 import { messageOf } from "../../base/errors/thrown.ts";
 import { isEqual } from "../../base/is-equal.ts";
+import { sleep } from "../../base/time/clock.ts";
 import { decode, pack } from "../../machine/codec/codec.ts";
 import { Attempts, type AttemptsHost, BACKOFF_MS } from "./attempts.ts";
 import type { Watch } from "./watch.ts";
@@ -11,6 +12,8 @@ export interface OutboxHost extends AttemptsHost {
   handle(item: unknown): unknown;
   /** Applies a command exactly once. It outlasts any outage, so that none makes the function run again. */
   propose(command: unknown): Promise<unknown>;
+  /** See `SessionHost.stopped`. */
+  readonly stopped: AbortSignal;
 }
 
 /**
@@ -92,12 +95,25 @@ export class Outbox {
       return false;
     }
     try {
-      // The item has been handled, so its command follows even after the signal. After a redeploy it would be another machine's.
-      if (command !== undefined && !this.#host.isStopped()) await this.#host.propose(command);
+      if (command !== undefined) await this.#propose(command);
       return true;
     } catch (error) {
       this.#attempts.logFailure("command", error as RaftError);
       return false;
+    }
+  }
+
+  /** The item has been handled, so its command follows even after the signal, and waits for room among the calls. */
+  async #propose(command: unknown): Promise<void> {
+    const { clock, stopped } = this.#host;
+    while (!stopped.aborted) {
+      try {
+        await this.#host.propose(command);
+        return;
+      } catch (error) {
+        if ((error as RaftError).code !== "ERR_OVERLOADED") throw error;
+      }
+      await sleep(clock, BACKOFF_MS[0], stopped);
     }
   }
 }

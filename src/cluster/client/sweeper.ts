@@ -1,5 +1,5 @@
 import type { RaftError, Warn } from "../../base/errors/errors.ts";
-import { type Clock, sleep } from "../../base/time/clock.ts";
+import { sleep } from "../../base/time/clock.ts";
 import { pack } from "../../machine/codec/codec.ts";
 import { NEXT_SWEEP, OWN_SWEEP } from "../../machine/sweeps.ts";
 import { wholeOf } from "../../raft/entry.ts";
@@ -26,8 +26,6 @@ export interface SweeperHost {
   readonly proposer: Proposer;
   readonly retryMs: number;
   readonly warn: Warn;
-  /** See `Backend.alarmTimer`. */
-  readonly timer: Clock["after"] | undefined;
 }
 
 /**
@@ -47,12 +45,13 @@ export class Sweeper {
   /** The entry of the last sweep. */
   #index = 0;
 
-  constructor({ proposer, retryMs, warn, timer }: SweeperHost) {
+  constructor({ proposer, retryMs, warn }: SweeperHost) {
     this.#proposer = proposer;
     this.#rounds = new WatchRounds(proposer, retryMs, proposer.pending.maxBytes, () => undefined, QUERY_PAUSE_MS);
     const host = {
       clock: proposer.clock,
-      timer,
+      // A simulation may skip deadlines, since one sweep at the end removes the same keys.
+      timer: undefined,
       // Any other failure is one of the cluster, which reports it itself.
       warn: (warning: RaftError) => warning.code === "ERR_MACHINE_THREW" && warn(warning),
       isStopped: () => proposer.stopReason !== undefined,

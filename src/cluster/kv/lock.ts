@@ -22,7 +22,8 @@ export interface KvLock extends AsyncDisposable {
    */
   readonly token: number;
   /**
-   * Aborts before another caller can get the lock. Its reason is a RaftError: `ERR_TIMEOUT` if a renewal is late,
+   * Aborts before another caller can get the lock, unless this process is paused or the clock is set ahead. Its reason is a
+   * RaftError: `ERR_TIMEOUT` if a renewal is late,
    * `ERR_STOPPED` at a stop, and `ERR_ABORTED` at the release, or once a renewal finds that the key was changed.
    */
   readonly signal: AbortSignal;

@@ -45,8 +45,8 @@ export interface LocksHost {
 export class Locks {
   readonly #host: LocksHost;
   #renewals: Session | undefined;
-  /** For each key, resolves when all present waiters have got the lock or given up. Only the first contends for it. */
-  readonly #queues = new Map<string, Promise<unknown>>();
+  /** For each key, the functions that wake its waiters, in order. Only the first waiter contends for it. */
+  readonly #queues = new Map<string, Set<() => void>>();
 
   constructor(host: LocksHost) {
     this.#host = host;
@@ -72,7 +72,10 @@ export class Locks {
     try {
       return await this.#inTurn(key, waiting.signal, () => this.#contend(key, ttlMs, waiting.signal));
     } catch (error) {
-      throw waiting.signal.aborted ? waiting.signal.reason : error;
+      if (!waiting.signal.aborted) throw error;
+      // A command that was on its way may still create the key.
+      const { code, message, cause } = waiting.signal.reason as RaftError;
+      throw new RaftError(code, message, { cause, outcome: (error as RaftError).outcome });
     } finally {
       cancel?.();
       forgetAbort(signal, onAbort);
@@ -81,18 +84,18 @@ export class Locks {
 
   /** Runs `contend` after the earlier waiters of this client, or as soon as the signal is aborted. */
   async #inTurn(key: string, signal: AbortSignal, contend: () => Promise<KvLock>): Promise<KvLock> {
-    const earlier = this.#queues.get(key);
-    const done = Promise.withResolvers<void>();
-    const all = done.promise.then(() => earlier);
-    this.#queues.set(key, all);
-    void all.then(() => this.#queues.get(key) === all && this.#queues.delete(key));
+    const queue = this.#queues.getOrInsertComputed(key, () => new Set());
+    const { promise, resolve } = Promise.withResolvers<void>();
+    queue.add(resolve);
+    whenAborted(signal, resolve);
     try {
-      if (earlier !== undefined && !signal.aborted) {
-        await Promise.race([earlier, new Promise<void>((resolve) => whenAborted(signal, resolve))]);
-      }
+      if (queue.size > 1 && !signal.aborted) await promise;
       return await contend();
     } finally {
-      done.resolve();
+      queue.delete(resolve);
+      const [first] = queue;
+      if (first === undefined) this.#queues.delete(key);
+      else first();
     }
   }
 

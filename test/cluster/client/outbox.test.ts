@@ -17,10 +17,14 @@ class Queue {
   }
 }
 
-async function start() {
+async function start(options: { maxPendingBytes?: number } = {}) {
   const warnings: string[] = [];
   const warn = (...values: unknown[]) => warnings.push(...values.filter((value) => typeof value === "string"));
-  const cluster = await simulateCluster({ machine: Queue, logger: { debug() {}, info() {}, warn, error() {} } });
+  const cluster = await simulateCluster({
+    ...options,
+    machine: Queue,
+    logger: { debug() {}, info() {}, warn, error() {} },
+  });
   onTestFinished(() => cluster.stop());
   const session = cluster.session();
   return { cluster, clock: cluster.clock, warnings, push: (...push: unknown[]) => session.propose({ push }) };
@@ -54,6 +58,24 @@ it("outlasts a minute without a majority and a leader's crash, and repeats neith
   expect(handled).toEqual([1, 2, 3]);
 });
 
+it("does not call the function again because other calls leave no room for its command", async () => {
+  const { cluster, clock, push } = await start({ maxPendingBytes: 1 << 20 });
+  const handle = vi.fn(async () => {
+    await cluster.faults.partition(...cluster.peers.map(({ id }) => [id]));
+    for (const bytes of [50_000, 1_000, 0]) {
+      const padded = { push: [], padding: "x".repeat(bytes) };
+      for (let count = 0; count < 100; count++) cluster.propose(padded).catch(() => {});
+    }
+    return "shift" as const;
+  });
+  await cluster.outbox("first", handle);
+  await push(1);
+  await clock.advance(3_000);
+  await cluster.faults.heal();
+  await clock.advance(10_000);
+  expect([handle.mock.calls.length, await cluster.query("all")]).toEqual([1, []]);
+});
+
 it.each([
   ["an answer that stays", () => "ignore" as const, /^outbox 'all': the answer is still the same after 8 calls/],
   ["a function without a command", () => {}, /the answer is still the same/],
@@ -77,8 +99,10 @@ it("does not call a failing function again for each other answer", async () => {
   const { cluster, push } = await start();
   const handle = vi.fn(() => Promise.reject(new Error("down")));
   await cluster.outbox("all", handle);
-  const began = cluster.clock.now();
-  for (let item = 0; cluster.clock.now() < began + 3_000; item++) await push(item);
+  for (let item = 0; item < 30; item++) {
+    await push(item);
+    await cluster.clock.advance(100);
+  }
   expect(handle.mock.calls.length).toBeLessThan(8);
 });
 

@@ -76,6 +76,17 @@ test("a wait ends at its timeout, also one of hours", async () => {
   );
 });
 
+test("a wait that ends while its command is on its way has an unknown outcome", async () => {
+  await using cluster = await simulateCluster();
+  const kv = new KvClient(cluster);
+  await kv.put("other", 1);
+  await cluster.faults.all({ delayMs: 30 });
+  const failure = { code: "ERR_TIMEOUT", outcome: "unknown" };
+  await expect(kv.lock("job", { ...TTL, timeoutMs: 20 })).rejects.toMatchObject(failure);
+  await cluster.clock.advance(TTL.ttlMs + 200);
+  expect(await kv.get("job")).toBeUndefined();
+});
+
 test("a lock that is granted after an outage is still live", async () => {
   await using cluster = await simulateCluster();
   await cluster.faults.partition(...cluster.peers.map(({ id }) => [id]));

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import DurableKeyValueMap from "../../../src/cluster/kv/map/durable-key-value.ts";
 import { durableKeyValueMap, KeyValueMap } from "../../../src/index.ts";
+import { OWN_SWEEP } from "../../../src/machine/sweeps.ts";
 import { type SimulatedCluster, simulateCluster, spawnCluster } from "../../../src/tools/testing/index.ts";
 import { newDirectory, share } from "../../actors/attach/shared.ts";
 
@@ -42,6 +43,14 @@ describe.each([
     await cluster.clock.advance(3_500);
     expect(await cluster.query(SIZE)).toBe(0);
     expect((await lastIndexOf(cluster)) - index).toBeLessThanOrEqual(21);
+  });
+
+  test("lets a long advance skip its deadlines", async () => {
+    await using cluster = await simulateCluster({ machine });
+    await new KvClient(cluster).txn(puts(100, (at) => 60_000 * (1 + at)));
+    const index = await lastIndexOf(cluster);
+    await cluster.clock.advance(24 * HOUR_MS);
+    expect([await cluster.query(SIZE), await lastIndexOf(cluster)]).toEqual([0, index + 1]);
   });
 
   test("works off a backlog without backing off", async () => {
@@ -119,6 +128,12 @@ describe.each([
     override readonly version = 9;
     readonly appliesSince = 0;
   }
+
+  test("gets any other command that has the mark of a sweep", async () => {
+    await using cluster = await simulateCluster<never>({ machine: Logins as never });
+    const marked = { ...OWN_SWEEP, op: "put", key: "k", value: 1 };
+    await expect(cluster.propose(marked as never)).rejects.toThrow("no token");
+  });
 
   test("is swept past its own methods, and the sweeps of a release do not prevent its rollback", async () => {
     await using cluster = await simulateCluster<never>({ machine: Logins as never, snapshotEvery: 4 });
