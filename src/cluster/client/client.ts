@@ -200,10 +200,12 @@ export class Client implements SessionHost {
     return hasReader && [...this.#alarms].some(({ due }) => Number.isFinite(due));
   }
 
+  /** See `SessionHost.stopped`. */
   get stopped(): AbortSignal {
     return this.#ending.signal;
   }
 
+  /** See {@link Timers}. */
   get timers(): Timers {
     const { now, after } = this.proposer.clock;
     return { now, after: this.#backend.alarmTimer ?? after, deadline: this.#backend.deadlineTimer ?? after };

@@ -20,7 +20,7 @@ export interface KeptModules {
   /** The file of each {@link linkOf}, by folder and not by file: `require` resolves a specifier once in each folder. */
   readonly links: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** The {@link digestOfFile} of each file in `node_modules`. Unlike a loader's output, it does not depend on the path. */
-  readonly packages?: Readonly<Record<string, string | undefined>>;
+  readonly packages: Readonly<Record<string, string | undefined>>;
 }
 
 /** One file of {@link KeptModules}. */

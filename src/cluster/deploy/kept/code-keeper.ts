@@ -119,8 +119,8 @@ function changedFiles(before: KeptRelease, now: KeptRelease): string[] {
  * result, so it compares only bytes: a file's name and a loader's output also change when the same code moves.
  */
 function changedPackages(before: KeptRelease, now: KeptRelease): string[] {
-  if (!("modules" in before && "modules" in now) || before.modules.packages === undefined) return [];
+  if (!("modules" in before && "modules" in now)) return [];
   const known = new Set(Object.values(before.modules.packages));
-  const entries = Object.entries(now.modules.packages ?? {});
+  const entries = Object.entries(now.modules.packages);
   return entries.filter(([, digest]) => digest !== undefined && !known.has(digest)).map(([name]) => name);
 }

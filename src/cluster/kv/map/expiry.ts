@@ -23,17 +23,10 @@ const SWEEP_EVERY_MS = 100;
 
 /** Enough hexadecimal digits for any safe integer. */
 const DEADLINE_DIGITS = 14;
-/** Half of those digits make a small integer. V8 prints two of these in a third of the time of one large number. */
-const HALF_DIGITS = DEADLINE_DIGITS / 2;
-const HALF = 16 ** HALF_DIGITS;
 
 /** The key of a deadline in an index. Such keys sort by time, and then by the entry's key. */
 export function deadlineKey(expiresAt: number, key = ""): string {
-  return hexOf(Math.floor(expiresAt / HALF)) + hexOf(expiresAt % HALF) + key;
-}
-
-function hexOf(half: number): string {
-  return (half | 0).toString(16).padStart(HALF_DIGITS, "0");
+  return expiresAt.toString(16).padStart(DEADLINE_DIGITS, "0") + key;
 }
 
 /** The inverse of {@link deadlineKey}. */
