@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage, type PageOptions } from "../../../src/tools/page/index.ts";
@@ -155,6 +155,8 @@ describe.skipIf(CHROMIUM === undefined)("the equivalent test", () => {
   test("names the page's machine, and proposes the command that was sent, amid others", async () => {
     await project.write("account.js", ACCOUNT);
     const machine = { module: join(project.folder, "account.js"), options: { limits: new Map([["day", 10n]]) } };
+    const cwd = vi.spyOn(process, "cwd").mockReturnValue(project.folder);
+    onTestFinished(() => cwd.mockRestore());
     const other = Promise.withResolvers<void>();
     const { supervisor, click, pass } = await look({ peers: 1, machine }, (cluster) => ({
       async sendCommand() {
@@ -167,7 +169,7 @@ describe.skipIf(CHROMIUM === undefined)("the equivalent test", () => {
     await click("#send", /await session\.propose/);
 
     const { file } = await pass();
-    expect(file).toMatch(/machine: \{ module: "file:.*account\.js", options: /);
+    expect(file).toContain('machine: { module: new URL("./account.js", import.meta.url), options: ');
     expect(file.match(/propose\(.*?\}/g)).toEqual(["propose({ amount: 7n, at: new Date(5) }"]);
   });
 });

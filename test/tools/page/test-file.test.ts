@@ -126,6 +126,15 @@ test("starts a cluster like the page's, but not in slow motion", () => {
   expect(testFileOf(marks, seen(), options, false)).toContain("electionMs: [5000, 10000]");
 });
 
+test.each([
+  ["src/a machine#1.ts", 'new URL("./src/a%20machine%231.ts", import.meta.url)'],
+  ["../machine.ts", 'new URL("../machine.ts", import.meta.url)'],
+  ["data:text/javascript,a/b", '"data:text/javascript,a/b"'],
+])("names the machine %s in a way that works in any checkout", (machine, code) => {
+  const file = testFileOf(marksOf({ kind: "heal" }, seen()), seen(), parseOptions({ machine }), false);
+  expect(file).toContain(`machine: ${code} }`);
+});
+
 test("writes values as expressions that give equal ones", () => {
   const value = {
     "a key": ['"\n`', undefined, null, Number.NaN, -0, -(2n ** 70n), true, {}],

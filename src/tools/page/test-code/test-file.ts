@@ -1,3 +1,5 @@
+import { posix, sep } from "node:path";
+import { pathToFileURL } from "node:url";
 import { type ParsedOptions, parseOptions } from "../../../cluster/options/supervisor-options.ts";
 import { isSource } from "../../../home.ts";
 import { kindOfModule } from "../../../machine/release/kinds.ts";
@@ -56,8 +58,19 @@ export function testFileOf(
 
 function machineField({ module, options }: ParsedOptions["machine"], isDurableMap: boolean): string[] {
   if (module === undefined) return [];
-  const code = isDurableMap ? "durableKeyValueMap" : literalOf(module);
+  const code = isDurableMap ? "durableKeyValueMap" : locationOf(module);
   return [`machine: ${options === undefined ? code : `{ module: ${code}, options: ${literalOf(options)} }`}`];
+}
+
+/** The module's URL as an expression. It is relative to a test in the working directory, so that any checkout runs it. */
+function locationOf(module: string): string {
+  const folder = pathToFileURL(`.${sep}`);
+  const { pathname, search, hash } = new URL(module);
+  const path = `${posix.relative(folder.pathname, pathname)}${search}${hash}`;
+  const relative = path.startsWith("../") ? path : `./${path}`;
+  // No relative URL leads to a data: URL, or to another drive.
+  if (new URL(relative, folder).href !== module) return literalOf(module);
+  return `new URL(${literalOf(relative)}, import.meta.url)`;
 }
 
 /** The options that affect the steps, unless they have their defaults. */
