@@ -15,7 +15,8 @@ import { casesOf, type Episode, type FaultCase, runSchedule } from "./nemesis/sc
 
 const WARM_UP_SECONDS = 1;
 const NOTE =
-  'Each run injects every fault once, for a second, in an order that its seed decides. A transfer takes as long as it needs. Half of the calls are linearizable queries, and half are commands without a session, which may fail when their leader is lost. "without service" is the longest time in which no call succeeded, so it is at least the interval between two calls. "max" is the slowest call that succeeded. A call counts towards the latest fault before its end.';
+  'Each run injects every fault once, for a second, in an order that its seed decides. Half of the calls are linearizable queries, and half are commands without a session, which may fail when their leader is lost. "without service" is the longest time in which no call succeeded, so it is at least the interval between two calls. "max" is the slowest call that succeeded. A call counts towards the latest fault before its end.';
+const TRANSFER_NOTE = "A transfer takes as long as it needs.";
 const WHOLE_NOTE =
   'The rows without a fault are of whole runs. Only "calls checked" includes the warm-up. No history violates linearizability: the benchmark would have failed.';
 
@@ -35,14 +36,15 @@ export const nemesis = defineBench({
   },
   async run(context, { faults, peers, rate, runs, virtual, seed }) {
     const cases = casesOf(faults);
-    const rowOf = (parameters: Row["parameters"], note: string) =>
-      virtualRow({ virtual, seed }, { parameters, notes: [note] });
+    const rowOf = (parameters: Row["parameters"], ...notes: string[]) =>
+      virtualRow({ virtual, seed }, { parameters, notes });
     const rows = combinations({ peers, rate }).map((load) => ({ ...rowOf(load, WHOLE_NOTE), load }));
     const effectsOf = new Map<Sample, Run["effects"]>();
     const report = (row: Row, samples: readonly Sample[]) => {
       for (const one of cases) {
         const effects = samples.flatMap((whole) => effectsOf.get(whole)?.get(one) ?? []);
-        context.report(rowOf({ ...one, ...row.parameters }, NOTE), effects);
+        const notes = one.fault === "transfer" ? [NOTE, TRANSFER_NOTE] : [NOTE];
+        context.report(rowOf({ ...one, ...row.parameters }, ...notes), effects);
       }
       context.report(row, samples);
     };

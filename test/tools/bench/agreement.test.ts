@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { BENCHES } from "../../../src/tools/bench/benches.ts";
+import { rowUnder } from "../../../src/tools/bench/harness/conditions.ts";
 import type { BenchResult } from "../../../src/tools/bench/harness/document.ts";
 import { summarize } from "../../../src/tools/bench/harness/figures.ts";
 import { Latencies } from "../../../src/tools/bench/harness/latencies.ts";
@@ -125,6 +126,13 @@ test("a report begins with the answer and its spread, and ends with the versions
   expect(first.match(/<path/g)).toHaveLength(4);
   expect(page.indexOf("lmdb")).toBeGreaterThan(page.lastIndexOf("</table>"));
   expect(page).not.toContain("virtual");
+});
+
+test("a report explains drop once, below its first chart, and each table scrolls by itself", () => {
+  const page = pageOf(rowsOf("latency", LOSS).map((row) => rowUnder({ drop: Number(row.parameters["drop"]) }, row)));
+  expect(page.split("</figure>")[1]).toMatch(/^\s*<p>&quot;drop&quot; is [^<]*0\.05 is 5 %/);
+  expect(page.match(/0\.05 is 5 %/g)).toHaveLength(1);
+  expect(page).toMatch(/\.table\{overflow-x:auto\}.*<div class="table"><table>/s);
 });
 
 test.each<Lists>([{}, LOSS, { codec: ["json", "<b>"] }])("a script's own figures are drawn over %j", (lists) => {

@@ -2,6 +2,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BaseEngine } from "../../../src/cluster/client/base-engine.ts";
 import type { Bench } from "../../../src/tools/bench/harness/bench.ts";
 import type { BenchResult } from "../../../src/tools/bench/harness/document.ts";
+import { figures } from "../../../src/tools/bench/harness/figures.ts";
 import type { EndedCall } from "../../../src/tools/bench/nemesis/calls.ts";
 import { figuresOf, timelineOf } from "../../../src/tools/bench/nemesis/effects.ts";
 import type { Episode } from "../../../src/tools/bench/nemesis/schedule.ts";
@@ -37,6 +38,11 @@ describe("the effects of a fault", () => {
     expect(figuresOf(episode, [])).toMatchObject({ "without service ms": 300, "max ms": undefined });
   });
 
+  test("have no slowest failure in the median if most runs have no failure", () => {
+    const found = figures([calls, [], []].map((ofRun) => figuresOf(episode, ofRun)));
+    expect(found).toMatchObject({ failed: { median: 0, high: 2 }, "slowest failure ms": { median: 0, high: 190 } });
+  });
+
   test("are drawn as a labelled band, with a marker for each slice and outcome after the warm-up", () => {
     const timeline = timelineOf(1_000, [episode], calls);
     expect(timeline.points).toEqual([
@@ -65,6 +71,8 @@ describe("in virtual time", { timeout: LONG_MS }, () => {
     const { document, failed } = await run([nemesis], { ...VIRTUAL, faults: "crash,pause,partition,transfer" });
     expect(failed).toBe(0);
     const rows = document.results.filter(({ parameters }) => "fault" in parameters);
+    const noted = rows.filter(({ notes }) => notes?.join().includes("transfer"));
+    expect(noted.map(({ parameters }) => parameters["fault"])).toEqual(["transfer"]);
     const outages = Object.fromEntries(
       rows.map(({ parameters, figures }) => [
         `${parameters["fault"]} ${parameters["of"]}`,

@@ -42,7 +42,7 @@ export const LINK_FLAGS = ["drop", "delay-ms"];
 export const CONDITION_FLAGS = [...LINK_FLAGS, "disk-ms"];
 
 const NOTES: Readonly<Record<keyof Conditions, string>> = {
-  drop: '"drop" is the probability that a message between two peers is lost. Clients lose none.',
+  drop: '"drop" is the probability that a message between two peers is lost: 0.05 is 5 %. Clients lose none.',
   delayMs: '"delayMs" is the one-way delay between two peers, so a round trip takes twice that. Clients have no delay.',
   diskMs: '"diskMs" is added to each write of every peer, which does nothing else meanwhile.',
 };
@@ -64,6 +64,11 @@ export function rowUnder<One extends Row>(conditions: Conditions, row: One) {
   const notes = NAMES.filter((name) => name in conditions).map((name) => NOTES[name]);
   const parameters: One["parameters"] & Conditions = { ...row.parameters, ...conditions };
   return { ...row, parameters, notes: [...(row.notes ?? []), ...notes] };
+}
+
+/** Whether a note says what the parameter of a condition means. */
+export function explainsCondition(note: string): boolean {
+  return Object.values(NOTES).includes(note);
 }
 
 /** The notes for a row of reads. Without its lease a leader pays for more than the fault alone. */

@@ -16,7 +16,8 @@ export function figuresOf(episode: Episode, calls: readonly EndedCall[]): Sample
     "without service ms": withoutServiceMs(episode, calls),
     "max ms": slowestOf(succeeded),
     failed: failed.length,
-    "slowest failure ms": slowestOf(failed),
+    // Every run has this figure, so that its median is over the same runs as that of "failed".
+    "slowest failure ms": slowestOf(failed) ?? 0,
     "of unknown outcome": own.filter(({ outcome }) => outcome === "unknown").length,
   };
 }

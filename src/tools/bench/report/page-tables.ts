@@ -41,7 +41,7 @@ function drawTable({ results, labels, figures }: ResultTable) {
     const values = figures.map(({ name, format }) => figureCell(result.figures[name], format));
     return html`<tr>${cells}${values}</tr>\n`;
   });
-  return html`<table><tr>${names.map((name) => html`<th>${name}</th>`)}</tr>\n${rows}</table>\n`;
+  return html`<div class="table"><table><tr>${names.map((name) => html`<th>${name}</th>`)}</tr>\n${rows}</table></div>\n`;
 }
 
 function figureCell(figure: Figure | undefined, format: FigureColumn["format"]) {
