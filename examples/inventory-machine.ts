@@ -1,5 +1,4 @@
 import type { ApplyContext, StateMachine } from "flotilla";
-import type { Workload } from "flotilla/testing";
 
 export type Command = { readonly op: "receive" | "ship"; readonly item: string; readonly count: number };
 export type Query = { readonly item: string };
@@ -53,18 +52,6 @@ export default class Inventory implements StateMachine<Command, number, Query, n
     this.#stocks = stocks;
   }
 }
-
-const anyItem = (random: () => number) => `item ${Math.floor(random() * 10)}`;
-
-/** The workload of simulate.ts. Its results and answers show whether a restored peer has lost a stock. */
-export const simulation: Workload = {
-  command: (random): Command => ({
-    op: random() < 0.6 ? "receive" : "ship",
-    item: anyItem(random),
-    count: 1 + Math.floor(random() * 5),
-  }),
-  query: (random): Query => ({ item: anyItem(random) }),
-};
 
 /** Encodes each stock as a line of JSON. */
 function* encode(stocks: readonly Stock[]): Generator<Uint8Array> {

@@ -5,6 +5,7 @@ import { pathToFileURL } from "node:url";
 import { Option } from "commander";
 import { RaftError } from "../../base/errors/errors.ts";
 import { counted, formatSeconds } from "../../base/quantities.ts";
+import { shellWord } from "../../cluster/directory/etcd-directory.ts";
 import { toJsonText } from "../../tools/testing/json-text.ts";
 import { drawFailure } from "../../tools/testing/simulator/draw-failure.ts";
 import type { SimulationFailure } from "../../tools/testing/simulator/investigate.ts";
@@ -33,7 +34,9 @@ interface Values
   > {
   readonly seeds: readonly [number, number];
   readonly machine?: string;
+  readonly commands?: string;
   readonly from?: string;
+  readonly fromCommands?: string;
   readonly for: number;
   readonly stuck?: number;
   readonly trace?: number;
@@ -52,8 +55,10 @@ type Modules = Pick<Values, "machine" | "from">;
 export function simulateSeeds(args: string[]): Promise<number> {
   const command = declareCommand("flotilla simulate", SUMMARY, DETAILS)
     .addOption(new Option("--seeds <a..b>", "the seeds to run").argParser(parseSeeds).default([1, 100], "1..100"))
-    .option("--machine <module>", 'a state machine that exports a workload as "simulation" (default: the map)', asPath)
+    .option("--machine <module>", "a state machine, or classes of objects (default: the map)", asPath)
+    .option("--commands <module>", 'the workload, exported as "simulation" (default: that of --machine)', asPath)
     .option("--from <module>", "the previous release: each run begins with it, and then deploys --machine", asPath)
+    .option("--from-commands <module>", "the workload of the previous release (default: that of --from)", asPath)
     .addOption(
       new Option("--for <time>", "how long each seed's faults last").argParser(parseTime).default(60_000, "60s"),
     )
@@ -96,8 +101,10 @@ function optionsOf(values: Values): SimulateOptions {
   return {
     ...unchanged,
     forMs,
-    machine: machine === undefined ? undefined : moduleUrl("--machine", machine),
-    from: from === undefined ? undefined : moduleUrl("--from", from),
+    machine: moduleUrl("--machine", machine),
+    commands: moduleUrl("--commands", values.commands),
+    from: moduleUrl("--from", from),
+    fromCommands: moduleUrl("--from-commands", values.fromCommands),
     stuckMs: stuck === undefined ? undefined : Math.round(stuck),
     traceLines: trace,
     reduction: Object.keys(reduction).length > 0 ? reduction : undefined,
@@ -186,8 +193,8 @@ function formatReport(report: SimulationReport, wallSeconds: number, modules: Mo
 /** The command that replays a failure. */
 function commandOf({ replay }: SimulationFailure, { machine, from }: Modules): string {
   const parts = ["flotilla simulate", replay];
-  if (machine !== undefined) parts.push(`--machine ${machine}`);
-  if (from !== undefined) parts.push(`--from ${from}`);
+  if (machine !== undefined) parts.push(`--machine ${shellWord(machine)}`);
+  if (from !== undefined) parts.push(`--from ${shellWord(from)}`);
   return parts.join(" ");
 }
 
@@ -230,7 +237,8 @@ function parseIndexes(text: string): readonly number[] {
   return text.split(",").map(Number);
 }
 
-function moduleUrl(flag: string, path: string): URL {
+function moduleUrl(flag: string, path: string | undefined): URL | undefined {
+  if (path === undefined) return undefined;
   const file = resolve(path);
   if (!existsSync(file)) throw new UsageError(`${flag}: there is no file "${path}"`);
   return pathToFileURL(file);

@@ -176,23 +176,28 @@ export async function importDefaultClass(
 
 type Exports = { default?: unknown };
 /** Wraps the evaluation of a module. */
-type Around = (load: () => Promise<Exports>) => Promise<Exports>;
+export type Around = (load: () => Promise<Exports>) => Promise<Exports>;
 
 /** The default export of a module. @throws RaftError `ERR_MACHINE_MODULE` if it cannot be loaded. */
-export async function importDefault(
+export async function importDefault(href: string, leftOut: readonly string[], around?: Around): Promise<unknown> {
+  return defaultOf(await importExports(href, leftOut, around));
+}
+
+/** All exports of a module. @param subject names it in errors. @throws RaftError as {@link importDefault} does. */
+export function importExports(
   href: string,
   leftOut: readonly string[],
   around: Around = (load) => load(),
-): Promise<unknown> {
+  subject?: string,
+): Promise<Exports> {
   const load = () => around(() => import(/* @vite-ignore */ href));
-  const exports = await withLoader(href, leftOut, load).catch((cause: unknown) => {
-    throw notLoaded(href, cause, mayImportTypeScript(href, leftOut, cause) ? USE_TSX : "");
+  return withLoader(href, leftOut, load).catch((cause: unknown) => {
+    throw notLoaded(href, cause, mayImportTypeScript(href, leftOut, cause) ? USE_TSX : "", subject);
   });
-  return defaultOf(exports);
 }
 
 /** The default export of a module that was compiled to CommonJS is an object that wraps the real one. */
-function defaultOf(exports: Exports): unknown {
+export function defaultOf(exports: Exports): unknown {
   const outer = exports.default;
   return typeof outer === "object" && outer !== null && "default" in outer ? outer.default : outer;
 }
@@ -200,8 +205,8 @@ function defaultOf(exports: Exports): unknown {
 const USE_TSX =
   "; if it imports TypeScript, end its own name with .ts too, or install tsx and start Node.js with --import tsx";
 
-function notLoaded(href: string, cause: unknown, advice = ""): RaftError {
-  return failed(`the state machine's module cannot be loaded: ${href}: ${messageOf(cause)}${advice}`, cause);
+function notLoaded(href: string, cause: unknown, advice = "", subject = "the state machine's module"): RaftError {
+  return failed(`${subject} cannot be loaded: ${href}: ${messageOf(cause)}${advice}`, cause);
 }
 
 function failed(message: string, cause?: unknown): RaftError {

@@ -18,6 +18,8 @@ it.each([
   ["--peers 8", '--peers: expected a number from 1 to 7, got "8"'],
   ["--keep first", '--keep: expected indexes such as 0,4, or none, got "first"'],
   ["--machine nowhere.ts", '--machine: there is no file "nowhere.ts"'],
+  ["--commands nowhere.ts", '--commands: there is no file "nowhere.ts"'],
+  ["--from-commands nowhere.ts", '--from-commands: there is no file "nowhere.ts"'],
   ["--quiet", "reduction: expected a single seed with it, got [ 1, 100 ]"],
 ])("simulate %s is refused", async (args, message) => {
   const error: unknown = await simulateSeeds(args.split(" ")).catch((thrown: unknown) => thrown);

@@ -43,7 +43,7 @@ test.each([
   ["export const command = () => () => {};", 1, /returned what cannot be sent/],
   ["export const command = async () => 1;", 1, /must be synchronous/],
   ["export const commands = [];", 2, /--commands: .* makes no commands/],
-  ["throw new Error('broken');", 2, /--commands: the module cannot be loaded: .*broken/],
+  ["throw new Error('broken');", 2, /--commands: the workload's module cannot be loaded: .*broken/],
 ])("the module `%s` gives an error and no result", (module, status, message) => {
   expect(bench(["--machine", MACHINE], module)).toEqual({
     status,

@@ -2,7 +2,8 @@ import { statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf, unlessThrown } from "../../../base/errors/thrown.ts";
-import { importDefault, importDefaultClass } from "../../../machine/loading/load.ts";
+import { importDefaultClass } from "../../../machine/loading/load.ts";
+import { findWorkload } from "../../testing/simulator/find-workload.ts";
 import { isWorkload, type Workload } from "../../testing/simulator/workload.ts";
 import type { Parser } from "../../text/parsers.ts";
 import { UsageError } from "../../text/usage-error.ts";
@@ -64,23 +65,15 @@ export function nameOf(machine: MapKind | OwnMachine): string {
   return typeof machine === "string" ? machine : basename(fileURLToPath(machine.module));
 }
 
-/**
- * Checks that the machine's module exports a class, and finds the workload. A module provides that as the simulator
- * expects it, as the export `simulation`, or else as its default export or as exported functions.
- * @throws UsageError
- */
+/** Checks that the machine's module exports a class, and finds the workload. @throws UsageError */
 export async function loadWorkload({ module, commands }: OwnMachine): Promise<Workload> {
   await importDefaultClass(module, []).catch((error: unknown) => {
     throw new UsageError(`--machine: ${messageOf(error)}`);
   });
   const href = commands ?? module;
-  // This also prepares the thread for a module in TypeScript.
-  const main = await importDefault(href, []).catch((error: unknown) => {
-    throw new UsageError(`--commands: ${messageOf(error).replace("the state machine's module", "the module")}`);
+  const { workload } = await findWorkload(href, isWorkload).catch((error: unknown) => {
+    throw new UsageError(`--commands: ${messageOf(error)}`);
   });
-  // The exports of a module that was compiled to CommonJS are in `default`.
-  const exports: Exports & { readonly default?: Exports } = await import(/* @vite-ignore */ href);
-  const workload = [exports.simulation, exports.default?.simulation, main, exports, exports.default].find(isWorkload);
   if (workload === undefined) {
     const example = "export function command(random, count) { ... }";
     throw new UsageError(
@@ -93,8 +86,4 @@ export async function loadWorkload({ module, commands }: OwnMachine): Promise<Wo
     throw new UsageError(`${href}: query: expected a function, got ${messageOf(workload.query, 100)}`);
   }
   return workload;
-}
-
-interface Exports {
-  readonly simulation?: unknown;
 }

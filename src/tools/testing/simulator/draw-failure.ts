@@ -15,7 +15,17 @@ export async function drawFailure(
   failure: SimulationFailure,
   options: Pick<
     SimulateOptions,
-    "machine" | "from" | "forMs" | "peers" | "conformance" | "compareResults" | "quiesce" | "threads" | "stuckMs"
+    | "machine"
+    | "commands"
+    | "from"
+    | "fromCommands"
+    | "forMs"
+    | "peers"
+    | "conformance"
+    | "compareResults"
+    | "quiesce"
+    | "threads"
+    | "stuckMs"
   > = {},
   command = `flotilla simulate ${failure.replay}`,
 ): Promise<string> {

@@ -1,4 +1,7 @@
+import { relative } from "node:path";
+import { fileURLToPath } from "node:url";
 import { formatSeconds } from "../../../base/quantities.ts";
+import { shellWord } from "../../../cluster/directory/etcd-directory.ts";
 import type { CheckName } from "./checks/violation.ts";
 import { lastSteps } from "./deploy/steps.ts";
 import { describeFault, describeNoise } from "./describe-fault.ts";
@@ -122,8 +125,11 @@ function replayOf(
 }
 
 /** The options that every replay repeats. */
-export function flagsOf({ compareResults, stuckMs }: Setup): string[] {
+export function flagsOf({ machine, from, compareResults, stuckMs }: Setup): string[] {
+  const wordOf = (href: string) => shellWord(href.startsWith("file:") ? relative("", fileURLToPath(href)) : href);
   return [
+    ...(machine.commands === undefined ? [] : [`--commands ${wordOf(machine.commands)}`]),
+    ...(from?.commands === undefined ? [] : [`--from-commands ${wordOf(from.commands)}`]),
     ...(compareResults === false ? ["--no-compare-results"] : []),
     ...(stuckMs === undefined ? [] : [`--stuck ${stuckMs}ms`]),
   ];

@@ -3,28 +3,48 @@ import { RaftError } from "../../../base/errors/errors.ts";
 import { isObject } from "../../../base/is-object.ts";
 import { intendedName } from "../../../base/options/misspelling.ts";
 import { durableKeyValueMap } from "../../../cluster/kv/map/durable-key-value.ts";
+import { whileLoading } from "../../../machine/clock/command-clock.ts";
 import type { MachineSpec } from "../../../machine/loading/load.ts";
+import { findWorkload } from "./find-workload.ts";
 import { type AnyObjectWorkload, isObjectWorkload } from "./object-workload.ts";
 import { isWorkload, type Workload } from "./workload.ts";
 
+/** A state machine, and where its workload is. */
+export interface SimulatedSpec extends MachineSpec {
+  /** The URL of the workload's module. Default: `module`. */
+  readonly commands?: string | undefined;
+}
+
+const EXAMPLES = "export const simulation = { command: (random, count) => ... }, or { calls: { ... } } for an object";
+const NAME_A_FILE =
+  ". If the workload has a file of its own, name that with commands (--commands), or with fromCommands (--from-commands) for the previous release";
+
 /**
- * Loads the workload that a machine's module exports as `simulation`. Returns undefined for a built-in key-value map.
- * @throws RaftError `ERR_MACHINE_MODULE` if the module exports none, or one with a misspelt or malformed member.
+ * Loads the workload of a machine. Returns undefined for a built-in key-value map without `commands`.
+ * @throws RaftError `ERR_MACHINE_MODULE` if its module cannot be loaded, or exports none, or one with a misspelt or
+ * malformed member.
  */
-export async function loadWorkload({ module: href }: MachineSpec): Promise<Workload | AnyObjectWorkload | undefined> {
+export async function loadWorkload(
+  { module, commands }: SimulatedSpec,
+  leftOut?: readonly string[],
+): Promise<Workload | AnyObjectWorkload | undefined> {
+  const href = commands ?? module;
   if (href === undefined || href === String(durableKeyValueMap)) return undefined;
-  const { simulation }: { simulation?: unknown } = await import(/* @vite-ignore */ href);
-  const refuse = (problem: string) => new RaftError("ERR_MACHINE_MODULE", `${href}: simulation${problem}`);
-  if (!isWorkload(simulation) && !isObjectWorkload(simulation)) {
-    const examples = "{ command: (random, count) => ... }, or { calls: { ... } } for an object";
-    throw refuse(`: expected an export such as ${examples}, got ${inspect(simulation)}`);
+  const isWanted = (value: unknown) => isWorkload(value) || isObjectWorkload(value);
+  // Seeds repeat only if the top of the module sees the same time and random numbers in every thread.
+  const { workload, simulation } = await findWorkload(href, isWanted, leftOut, whileLoading);
+  if (workload === undefined) {
+    const advice = commands === undefined ? NAME_A_FILE : "";
+    const problem = `simulation: expected ${EXAMPLES}, got ${inspect(simulation)}`;
+    throw new RaftError("ERR_MACHINE_MODULE", `${href}: ${problem}${advice}`);
   }
-  const isOfObject = isObjectWorkload(simulation);
+  const isOfObject = isObjectWorkload(workload);
   const problem =
-    findProblem({ ...simulation }, isOfObject ? ["check"] : ["query", "check"]) ??
-    findInvariantProblem(simulation, isOfObject);
-  if (problem !== undefined) throw refuse(problem);
-  return simulation;
+    findProblem({ ...workload }, isOfObject ? ["check"] : ["query", "check"]) ??
+    findInvariantProblem(workload, isOfObject);
+  if (problem === undefined) return workload;
+  const name = workload === simulation ? "simulation" : "workload";
+  throw new RaftError("ERR_MACHINE_MODULE", `${href}: ${name}${problem}`);
 }
 
 /**

@@ -4,7 +4,7 @@ import type { TaskContext } from "../../../services/object/tasks/attempt.ts";
 import type { Model } from "../linearizability/model.ts";
 
 /**
- * The calls that a simulation makes on a replicated object. The module of the object's class exports it as
+ * The calls that a simulation makes on a replicated object. The module of the option `commands` exports it as
  * `simulation`. All randomness must come from `random`, so that a seed always produces the same run.
  */
 export interface ObjectWorkload<Instance> {

@@ -1,17 +1,19 @@
 import { availableParallelism } from "node:os";
 import { types } from "node:util";
+import * as v from "valibot";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { invalidOption } from "../../../base/options/invalid-option.ts";
 import { strictOptions } from "../../../base/options/option-names.ts";
 import { BOOLEAN, FUNCTION, integerIn, numberIn, optionType, SIGNAL } from "../../../base/options/option-types.ts";
 import { parseStrictly } from "../../../base/options/parse-strictly.ts";
 import { periodOf } from "../../../base/time/parse-time.ts";
-import { optionsSchema } from "../../../cluster/options/schema.ts";
+import { machineModule, optionsSchema } from "../../../cluster/options/schema.ts";
 import type { SupervisorOptions } from "../../../cluster/options/supervisor-options.ts";
 import { checkArgument, LIST } from "../arguments.ts";
 import { addCounts, describeAllThrown, noCalls } from "./call-counts.ts";
 import type { DeployCounts } from "./deploy/plan.ts";
 import type { SimulationFailure } from "./investigate.ts";
+import type { SimulatedSpec } from "./load-workload.ts";
 import { SimulationError, type SimulationReport } from "./report.ts";
 import type { RunResult } from "./run.ts";
 import { createRunner } from "./runner.ts";
@@ -27,7 +29,9 @@ const MAX_DATE = Date.UTC(9_999, 0);
 const SIMULATE = strictOptions<SimulateOptions>("simulate: ", {
   seeds: optionType("[first, last]", LIST.check),
   machine: true,
+  commands: true,
   from: true,
+  fromCommands: true,
   forMs: numberIn(`a number of milliseconds from 1 to ${MAX_MS}`, 1, MAX_MS),
   peers: integerIn(1, 7),
   conformance: BOOLEAN,
@@ -59,18 +63,25 @@ export interface SimulateOptions {
   /** The first and the last seed to run, inclusive. Default: [1, 100]. */
   readonly seeds?: readonly [first: number, last: number];
   /**
-   * The state machine's class or module, as for `Supervisor.start`. The module must also export a {@link Workload}
-   * named `simulation`. Default: the key-value map, whose client history is then checked for linearizability.
+   * The state machine's class or module, as for `Supervisor.start`. Default: the key-value map, whose client history is
+   * then checked for linearizability.
    */
   readonly machine?: SupervisorOptions<unknown>["machine"];
   /**
-   * The previous release of `machine`, in the same form and with a {@link Workload} of its own. Each run begins with it,
+   * The path or URL of the module with the {@link Workload} of `machine`. It exports that as `simulation`, by default, or
+   * as separate functions. Default: the machine's own module.
+   */
+  readonly commands?: URL | string | undefined;
+  /**
+   * The previous release of `machine`, in the same form. Each run begins with it and the workload of `fromCommands`,
    * and deploys `machine` at a drawn moment, after a clean stop or a kill. After a kill, the previous release first
    * applies its last commands, and may be killed again. The run fails if the new machine throws while it takes over, or
    * is refused even after a clean stop. If its `appliesSince` covers the old commands, replaying them must also give the
    * same state as restoring or migrating the old machine's. Default: no run deploys.
    */
   readonly from?: SimulateOptions["machine"];
+  /** Like `commands`, for `from`. It may be the same module. Default: the module of `from`. */
+  readonly fromCommands?: URL | string | undefined;
   /** How long each seed injects faults, in milliseconds of virtual time, from 1 to a day. Default: one minute. */
   readonly forMs?: number;
   /** How many peers the cluster has, from 1 to 7. Default: each seed draws a number, and without a `machine` some seeds also change the members. */
@@ -138,6 +149,7 @@ const NO_DEPLOY =
 const NOTHING_SHOWN =
   "no result, query or invariant has shown anything of the state: all commands had the same result, and all queries the same answer. " +
   "Give the simulation a query whose answer depends on the state, or an invariant";
+const EXPECTED_COMMANDS = "the path or file: URL of a module that exports a workload, since each thread loads it";
 const NO_SOLO = "false, since solo runs need a machine whose workload has `command`, and replay no cluster";
 
 /**
@@ -148,7 +160,7 @@ const NO_SOLO = "false, since solo runs need a machine whose workload has `comma
  * simultaneous events. Every failure can therefore be reproduced.
  *
  * @throws SimulationError if a seed fails. It has the report.
- * @throws RaftError `ERR_INVALID_OPTION` for an invalid option; `ERR_MACHINE_MODULE` if the machine's module cannot be
+ * @throws RaftError `ERR_INVALID_OPTION` for an invalid option; `ERR_MACHINE_MODULE` if a module cannot be
  * used, or if there is no verdict: every command or every query threw, or no result, answer, `invariant` or `check` has
  * shown anything of a state machine's state.
  */
@@ -294,8 +306,8 @@ export function checkOptions(options: SimulateOptions) {
     throw invalidOption("reduction.untilMs", `a number of milliseconds from 1 to forMs, which is ${forMs}`, untilMs);
   }
   if (quiesce && conformance) throw invalidOption("quiesce", "false, since conformance is true", quiesce);
-  const spec = parseStrictly(optionsSchema.entries.machine, machine, "machine") ?? { module: undefined };
-  const from = parseStrictly(optionsSchema.entries.machine, options.from, "from");
+  const spec = specOf(options, "machine", "commands") ?? { module: undefined };
+  const from = specOf(options, "from", "fromCommands");
   if (from !== undefined && spec.module === undefined) {
     throw invalidOption("machine", "the module to deploy, since from is given", machine);
   }
@@ -304,6 +316,20 @@ export function checkOptions(options: SimulateOptions) {
   const plan = { forMs, peers, quiesce, mayChange: spec.module === undefined, deploys: from !== undefined };
   const task = { machine: spec, from, plan, conformance, compareResults, stuckMs, soloDate: dateOf(options.soloDate) };
   return { seeds, task, threads, maxFailures };
+}
+
+/** The machine that an option names, with the module of its workload. Undefined without that option. */
+function specOf(
+  options: SimulateOptions,
+  machineName: "machine" | "from",
+  commandsName: "commands" | "fromCommands",
+): SimulatedSpec | undefined {
+  const spec = parseStrictly(optionsSchema.entries.machine, options[machineName], machineName);
+  const commands = options[commandsName];
+  if (commands === undefined) return spec;
+  if (spec === undefined) throw invalidOption(commandsName, `none, since ${machineName} is not given`, commands);
+  if (!v.is(machineModule, commands)) throw invalidOption(commandsName, EXPECTED_COMMANDS, commands);
+  return { ...spec, commands: v.parse(machineModule, commands) };
 }
 
 function checkDeployTime(atMs: number | undefined, hasFrom: boolean, forMs: number): void {

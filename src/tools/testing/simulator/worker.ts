@@ -12,7 +12,7 @@ import { emptyResult } from "./call-counts.ts";
 import { unhandledError, type Violation } from "./checks/violation.ts";
 import type { SimulatedRelease } from "./deploy/check.ts";
 import { Evidence } from "./evidence.ts";
-import { loadWorkload } from "./load-workload.ts";
+import { loadWorkload, type SimulatedSpec } from "./load-workload.ts";
 import { LocalTimeWatch, markLocalFormats } from "./local-time.ts";
 import { isObjectWorkload } from "./object-workload.ts";
 import { exportsClasses, loadSimulatedObject } from "./objects/load.ts";
@@ -29,9 +29,9 @@ const BEAT_MS = 50;
 
 /** What all runs of a simulation have in common. */
 export interface Setup {
-  readonly machine: MachineSpec;
+  readonly machine: SimulatedSpec;
   /** The machine with which each run begins, before it deploys `machine`. */
-  readonly from?: MachineSpec | undefined;
+  readonly from?: SimulatedSpec | undefined;
   readonly plan: PlanOptions;
   /** Whether to check records of all peers against the reference. */
   readonly conformance: boolean;
@@ -89,9 +89,9 @@ export type TaskResult = RunOutput | { readonly unloadable: ErrorData } | undefi
 
 /** Loads the state machine and its workload in this thread. @param from see {@link Setup}. */
 export async function loadSimulated(
-  machine: MachineSpec,
+  machine: SimulatedSpec,
   leftOut?: readonly string[],
-  from?: MachineSpec,
+  from?: SimulatedSpec,
 ): Promise<Simulated> {
   if (from !== undefined) {
     const old = releaseOf(from, await loadSimulated(from, leftOut));
@@ -100,7 +100,7 @@ export async function loadSimulated(
   markLocalFormats();
   const isMany = await exportsClasses(machine, leftOut ?? []);
   const createMachine = isMany ? undefined : await loadFactory(machine, leftOut);
-  const workload = await loadWorkload(machine);
+  const workload = await loadWorkload(machine, leftOut);
   if (isObjectWorkload(workload)) return { object: await loadSimulatedObject(machine, workload, leftOut ?? []) };
   return { createMachine: createMachine ?? (await loadFactory(machine, leftOut)), workload };
 }

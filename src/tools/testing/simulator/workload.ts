@@ -10,8 +10,8 @@ import { BEGIN_MS } from "./sim-clock.ts";
 import { atTime } from "./workload-clock.ts";
 
 /**
- * The commands and queries that clients send to a state machine in a simulation. The machine's module exports it as
- * `simulation`. All randomness must come from `random`, so that a seed always produces the same run. Within `command`
+ * The commands and queries that clients send to a state machine in a simulation. The module of the option `commands`
+ * exports it as `simulation`. All randomness must come from `random`, so that a seed always produces the same run. Within `command`
  * and `query`, `Date` shows the run's clock, in whole milliseconds that never decrease. In a cluster, the time that
  * `apply` sees differs from it by the command's delay and the error of the leader's clock.
  * @typeParam Machine the instance that `check` and `invariant` get.
