@@ -2,7 +2,6 @@ import { errorData } from "../../base/errors/error-data.ts";
 import { RaftError } from "../../base/errors/errors.ts";
 import { CodeKeeper } from "../../cluster/deploy/kept/code-keeper.ts";
 import { type LoadedMachine, loadMachine } from "../../cluster/replica/load-machine.ts";
-import type { MachineCalls } from "../../cluster/threads/machine-calls.ts";
 import type { KeptModules } from "../../machine/loading/kept-modules.ts";
 import { ModuleRecorder } from "../../machine/loading/module-recorder.ts";
 import { serveModules } from "../../machine/loading/serve-modules.ts";
@@ -22,14 +21,10 @@ export interface LoadedCode extends LoadedMachine {
 }
 
 /** @throws RaftError as `loadMachine` does. */
-export async function loadCode(
-  data: PeerData,
-  calls: MachineCalls,
-  report: (event: PeerEvent) => void,
-): Promise<LoadedCode> {
+export async function loadCode(data: PeerData, report: (event: PeerEvent) => void): Promise<LoadedCode> {
   const { machine: spec } = data.settings;
   const load = (onImport?: () => void) =>
-    loadMachine({ ...spec, onImport }, data.leftOut, data.identity.cluster, data.former, calls);
+    loadMachine({ ...spec, onImport }, data.leftOut, data.identity.cluster, data.former);
   if (spec.kept === undefined) {
     const recorder = new ModuleRecorder(spec.module ?? "");
     const loaded = await load(() => recorder.start());

@@ -10,7 +10,7 @@ import type { ThreadLease } from "./idle-threads.ts";
 import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
 import { type RunOptions, startRun, type ThreadModule } from "./thread.ts";
-import { watchCalls } from "./watchdog.ts";
+import { describeOverrun, watchCalls } from "./watchdog.ts";
 
 /** How long a thread with a stuck call may take to exit, in milliseconds. Node.js ends JavaScript at once. */
 const EXIT_MS = 2_000;
@@ -110,7 +110,8 @@ export class SupervisedThread<Message extends object, Request> {
       thread: `the thread of ${name}`,
       uncaught: ["ERR_STOPPED", `${name} ended`],
       during: (call) => (call.call === "none" ? "" : `; it was ${describeCall(call)}`),
-      stuck: (ms, call) => `${name} was terminated: it was ${describeCall(call)}, and that took longer than ${ms} ms`,
+      stuck: (ms, call) =>
+        `${name} was terminated: it was ${describeCall(call)}, and that ${describeOverrun(call, ms)}`,
       ...wording,
     };
     try {
@@ -204,7 +205,7 @@ export class SupervisedThread<Message extends object, Request> {
       return;
     }
     const problem = `${name} hangs in native code and cannot be terminated`;
-    const cause = `it was ${describeCall(stuck.call)}, and that took longer than ${stuck.stuckMs} ms`;
+    const cause = `it was ${describeCall(stuck.call)}, and that ${describeOverrun(stuck.call, stuck.stuckMs)}`;
     onWedged(new RaftError("ERR_WEDGED", `${problem}: ${cause}. ${advice}`));
   }
 

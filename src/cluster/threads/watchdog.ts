@@ -7,16 +7,23 @@ import type { CurrentCall, MachineCalls } from "./machine-calls.ts";
  */
 const CHECKS = 4;
 
-/** The minimum time allowed for loading a module and its imports, which can take seconds on a busy machine. */
-const MIN_LOAD_MS = 10_000;
+/** The minimum time allowed for loading a module and its imports. An overloaded computer compiles TypeScript slowly. */
+export const MIN_LOAD_MS = 60_000;
 
 /** A call gets one allowance for each part of the state that it has read, up to this many. */
 const MAX_PARTS = 60;
 
+/** Ends a sentence about a call that was given up: which limit it has exceeded, and for loading, the likely causes. */
+export function describeOverrun({ call }: CurrentCall, stuckMs: number): string {
+  if (call !== "load") return `took longer than ${stuckMs} ms`;
+  const causes = "The computer is overloaded, or the top of a module or a constructor does not finish";
+  return `took longer than ${Math.max(stuckMs, MIN_LOAD_MS)} ms. ${causes}`;
+}
+
 /**
  * Detects calls of the user's code that do not return.
  * @param stuckMs how long a call may take, or 0 for no limit. Detection may take up to a quarter longer. Loading is
- * always allowed at least 10 seconds.
+ * always allowed at least a minute.
  * @param onStuck called once, with the call that did not return.
  * @param isPaused asked before a call counts as stuck. A call that waits in a debugger gets its allowance anew.
  * @returns a function that stops the watchdog.

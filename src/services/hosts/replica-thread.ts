@@ -101,7 +101,7 @@ async function loadReplica(
   const load = async () => {
     calls.enter("load", 0);
     replaceTimeOrigin();
-    const loaded = await loadMachine(settings.machine, leftOut, seed, [], calls);
+    const loaded = await loadMachine(settings.machine, leftOut, seed);
     calls.leave();
     return loaded;
   };

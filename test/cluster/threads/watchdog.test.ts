@@ -61,10 +61,10 @@ it("shares one timer among the watchdogs of a thread, and gives a call that a la
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it("allows ten seconds to load a module", async () => {
+it("allows a minute to load a module", async () => {
   const { calls, stuck } = watch(1_000);
   calls.enter("load", 0);
-  await vi.advanceTimersByTimeAsync(9_900);
+  await vi.advanceTimersByTimeAsync(59_900);
   expect(stuck).toEqual([]);
   await vi.advanceTimersByTimeAsync(700);
   expect(stuck).toEqual([{ call: "load", index: 0 }]);

@@ -453,10 +453,13 @@ export class Membership {
     peer?.start().catch((error: unknown) => {
       failure = error;
     });
-    await operation.until(() => {
+    const attempt = () => {
       if (failure !== undefined) throw failure;
       return this.#leadership.isUp(id) ? undefined : `${id} to start`;
-    });
+    };
+    // Loading counts as progress, since the peer's watchdog limits it, and allows more time than a step has.
+    let progress = 0;
+    await operation.until(attempt, () => (peer?.isLoading ? ++progress : progress));
     await this.#admit(operation, id);
   }
 

@@ -158,6 +158,11 @@ export class PeerLifecycle {
     return this.#wanted !== "down" && !this.#restarter.needsOperator && this.#status === "down";
   }
 
+  /** Whether its thread is loading the state machine. */
+  get isLoading(): boolean {
+    return this.#options.calls.current.call === "load";
+  }
+
   /** Whether a thread of the peer may still use its shared memory. */
   get hasThread(): boolean {
     return this.#thread !== undefined;

@@ -11,7 +11,7 @@ type Question = Pick<Probe, "machine" | "stores" | "checks">;
 
 /**
  * Loads and constructs a state machine in a thread, as a peer would, and checks that it could start from the stores.
- * @throws RaftError `ERR_MACHINE_MODULE`, or `ERR_MACHINE_STUCK` if loading takes longer than `stuckMs`.
+ * @throws RaftError `ERR_MACHINE_MODULE`, or `ERR_MACHINE_STUCK` if loading takes longer than `stuckMs` and than a minute.
  */
 export async function probeMachine(question: Question, stuckMs: number): Promise<Probed> {
   const preloads = new Preloads(appFlags().preloads);

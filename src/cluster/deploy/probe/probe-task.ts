@@ -40,10 +40,9 @@ export default async function probe({
   leftOut,
   calls,
 }: Probe): Promise<ProbeResult> {
-  const published = new MachineCalls(calls, 0);
-  published.enter("load", 0);
+  new MachineCalls(calls, 0).enter("load", 0);
   try {
-    const declaration = declarationOf((await loadMachine(machine, leftOut, "", [], published)).machine);
+    const declaration = declarationOf((await loadMachine(machine, leftOut)).machine);
     const kinds = loadedKinds(machine.module);
     if (kinds.includes("own")) admit({ machine: declaration, checks }, stores);
     return { kind: "loaded", declaration, kinds };

@@ -4,6 +4,7 @@ import { appFlags } from "../../../base/system/app-flags.ts";
 import { createMachineCalls, MachineCalls } from "../../../cluster/threads/machine-calls.ts";
 import { Preloads } from "../../../cluster/threads/preloads.ts";
 import { isOutOfMemory, SupervisedThread, type ThreadExit } from "../../../cluster/threads/supervised-thread.ts";
+import { describeOverrun } from "../../../cluster/threads/watchdog.ts";
 import type { Cursor } from "../store/protocol.ts";
 import { hasThrown } from "./invoke.ts";
 import {
@@ -210,8 +211,9 @@ export class ThreadRunner implements Runner {
         thread,
         uncaught: ["ERR_MACHINE_THREW", `${thread} crashed`],
         during: () => "",
-        stuck: (stuckMs) => {
+        stuck: (stuckMs, call) => {
           stuckAt = calls.count;
+          if (call.call === "load") return `${thread} was terminated: loading ${describeOverrun(call, stuckMs)}`;
           return `${thread} was terminated: its code did not return within stuckMs, ${stuckMs} ms`;
         },
       },

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { BroadcastChannel } from "node:worker_threads";
 import { type Pool, startPool } from "../../../cluster/threads/pool.ts";
+import { MIN_LOAD_MS } from "../../../cluster/threads/watchdog.ts";
 import { LoadError } from "./failure.ts";
 import {
   ENTRIES,
@@ -21,7 +22,8 @@ export { LoadError } from "./failure.ts";
 export type { Failed, Files, Outcome } from "./task.ts";
 
 /** After this long without progress, a thread is in an endless loop. Loading may take longer than a step. */
-const STALL_MS = { loading: 10_000, running: 2_500 };
+const STALL_MS = { loading: MIN_LOAD_MS, running: 2_500 };
+const SLOW_LOAD = "The code at the top of a file does not finish, or the computer is overloaded.";
 /** Node.js never frees a module, and each run loads the solution again. So threads are replaced after this many runs. */
 const RUNS_PER_POOL = 2_000;
 /** The threads that a solution starts end only with their parent. So that is replaced when it has more than these. */
@@ -94,8 +96,7 @@ async function runOne(pool: Threads, hrefs: Files, run: TestRun, signal: AbortSi
   }
   const stopAt = Atomics.load(pulse, ENTRIES);
   const loading = Atomics.load(pulse, LOADING);
-  if (loading !== 0)
-    throw new LoadError("The code at the top of a file does not finish.", loading === LOADS.kv ? "kv" : "raft");
+  if (loading !== 0) throw new LoadError(SLOW_LOAD, loading === LOADS.kv ? "kv" : "raft");
   if (run.stopAt === undefined) return runOne(pool, hrefs, { ...run, stopAt }, signal);
   const message = "The solution is in an endless loop, at a place that differs between runs with the same seed.";
   const error = {

@@ -5,6 +5,7 @@ import { messageOf } from "../../../base/errors/thrown.ts";
 import { appFlags } from "../../../base/system/app-flags.ts";
 import { describeCall } from "../../../cluster/threads/machine-calls.ts";
 import type { Pool } from "../../../cluster/threads/pool.ts";
+import { describeOverrun, MIN_LOAD_MS } from "../../../cluster/threads/watchdog.ts";
 import { emptyResult } from "./call-counts.ts";
 import { Field, Pulse } from "./pulse.ts";
 import type { Simulated } from "./run.ts";
@@ -12,8 +13,6 @@ import type { Run, RunOutput, Setup, Task, TaskResult } from "./worker.ts";
 
 /** Each thread's young generation; Node's default is 48. Nearly all objects of a simulation are short-lived. */
 const YOUNG_GENERATION_MB = 192;
-/** The minimum time allowed for loading the module, which all threads compile at once. */
-const MIN_LOAD_MS = 30_000;
 
 type Threads = Pool<Task, TaskResult>;
 
@@ -74,10 +73,13 @@ async function runWatched(pool: Threads, task: Omit<Task, "pulse">, signal: Abor
     const { current } = pulse;
     const where = current.call === "none" ? "in the module's code" : `while ${describeCall(current)}`;
     const message = isStuck
-      ? `the thread was stuck for ${limitMs()} ms ${where}. Look for an endless loop or a full heap, or raise stuckMs (--stuck)`
+      ? `the thread was stuck for ${stuckMs} ms ${where}. Look for an endless loop or a full heap, or raise stuckMs (--stuck)`
       : `the thread ${exitCode === undefined ? "ran out of memory" : `exited with code ${exitCode}`} ${where}`;
-    const modules = from === undefined ? machine.module : `${from.module} or ${machine.module}`;
-    if (current.call === "load") throw new RaftError("ERR_MACHINE_MODULE", `${modules}: ${message}`);
+    if (current.call === "load") {
+      const modules = [from?.module, from?.commands, machine.module, machine.commands].filter(Boolean);
+      const problem = isStuck ? `loading ${describeOverrun(current, stuckMs)}` : message;
+      throw new RaftError("ERR_MACHINE_MODULE", `${[...new Set(modules)].join(" or ")}: ${problem}`);
+    }
     const check = exitCode === undefined ? "every call returns" : "no crash of the code";
     const violation = { check, message, atMs: state[Field.time] ?? 0 } as const;
     const fatalStep = state[Field.steps] ?? 0;

@@ -56,3 +56,43 @@ test("a replacement that is aborted while the old peer's removal commits keeps t
   await membership.stop();
   expect([asked.filter(({ type }) => type === "remove"), retired]).toEqual([[{ type: "remove", peer: "c" }], ["c"]]);
 });
+
+test("the addition of a peer waits while that loads its state machine, for longer than a step may stall", async () => {
+  const started = Promise.withResolvers<void>();
+  let polls = 0;
+  const loading = {
+    start: () => started.promise,
+    get isLoading() {
+      if (++polls === 10) started.reject(new Error("its watchdog has ended it"));
+      return true;
+    },
+  };
+  const peers = new Map<string, object>([["a", { administer: async () => {} }]]);
+  const settings = { heartbeatMs: 1, electionMs: [10, 20] } as const;
+  const leadership = new Leadership({
+    peers,
+    statusTable: { status: (id: string) => ({ state: id === "a" ? "up" : "down", role: "leader", currentTerm: 1 }) },
+    settings,
+    configuration: () => membership.configuration,
+    emit() {},
+  } as unknown as LeadershipOptions);
+  const operations = new RunningOperations(1);
+  const membership: Membership = new Membership({
+    leadership,
+    operations,
+    peers,
+    settings,
+    initial: ["a"],
+    retired: [],
+    successions: [],
+    record: async () => {},
+    onConfiguration() {},
+    emit() {},
+    create: async (id: string) => void peers.set(id, loading),
+    retire: async () => {},
+  } as unknown as MembershipOptions);
+  membership.onStarted();
+  await expect(membership.add({ id: "b", learner: true }, {})).rejects.toThrow("its watchdog has ended it");
+  operations.stop();
+  await membership.stop();
+});
