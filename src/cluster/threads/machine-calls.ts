@@ -10,6 +10,9 @@ const CALLS = ["none", "load", "apply", "query", "snapshot", "restore"] as const
  */
 export type MachineCall = (typeof CALLS)[number];
 
+/** The minimum time allowed for loading a module and its imports. An overloaded computer compiles TypeScript slowly. */
+export const MIN_LOAD_MS = 60_000;
+
 /** The methods that the kind of their call does not identify. They are numbers, so that publishing one is a single store. */
 export const Method = {
   construct: 1,
@@ -140,6 +143,13 @@ export function describeCall(current: CurrentCall): string {
   if (method !== undefined) return `${describeWork(current)}, in ${METHOD_NAMES[method]}`;
   const isMethod = call === "apply" || call === "query" || call === "snapshot";
   return isMethod ? `${describeWork(current)}, in ${call}()` : describeWork(current);
+}
+
+/** Ends a sentence about a call that was given up: which limit it has exceeded, and for loading, the likely causes. */
+export function describeOverrun({ call }: CurrentCall, stuckMs: number): string {
+  if (call !== "load") return `took longer than ${stuckMs} ms`;
+  const causes = "The computer is overloaded, or the top of a module or a constructor does not finish";
+  return `took longer than ${Math.max(stuckMs, MIN_LOAD_MS)} ms. ${causes}`;
 }
 
 function describeWork({ call, index, method }: CurrentCall): string {

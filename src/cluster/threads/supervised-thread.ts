@@ -7,10 +7,10 @@ import { OWN_THREAD } from "../../machine/loading/typescript.ts";
 import { clearTimeout, nextIteration, setTimeout } from "../../timers.ts";
 import { isPausedInDebugger } from "./debugger.ts";
 import type { ThreadLease } from "./idle-threads.ts";
-import { type CurrentCall, describeCall, type MachineCalls } from "./machine-calls.ts";
+import { type CurrentCall, describeCall, describeOverrun, type MachineCalls } from "./machine-calls.ts";
 import type { Preloads } from "./preloads.ts";
 import { type RunOptions, startRun, type ThreadModule } from "./thread.ts";
-import { describeOverrun, watchCalls } from "./watchdog.ts";
+import { watchCalls } from "./watchdog.ts";
 
 /** How long a thread with a stuck call may take to exit, in milliseconds. Node.js ends JavaScript at once. */
 const EXIT_MS = 2_000;

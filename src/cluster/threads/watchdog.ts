@@ -1,5 +1,5 @@
 import { everyTick } from "../../base/time/ticks.ts";
-import type { CurrentCall, MachineCalls } from "./machine-calls.ts";
+import { type CurrentCall, type MachineCalls, MIN_LOAD_MS } from "./machine-calls.ts";
 
 /**
  * How many checks a call may span before it counts as stuck. The watchdog counts checks rather than time, so a call
@@ -7,18 +7,8 @@ import type { CurrentCall, MachineCalls } from "./machine-calls.ts";
  */
 const CHECKS = 4;
 
-/** The minimum time allowed for loading a module and its imports. An overloaded computer compiles TypeScript slowly. */
-export const MIN_LOAD_MS = 60_000;
-
 /** A call gets one allowance for each part of the state that it has read, up to this many. */
 const MAX_PARTS = 60;
-
-/** Ends a sentence about a call that was given up: which limit it has exceeded, and for loading, the likely causes. */
-export function describeOverrun({ call }: CurrentCall, stuckMs: number): string {
-  if (call !== "load") return `took longer than ${stuckMs} ms`;
-  const causes = "The computer is overloaded, or the top of a module or a constructor does not finish";
-  return `took longer than ${Math.max(stuckMs, MIN_LOAD_MS)} ms. ${causes}`;
-}
 
 /**
  * Detects calls of the user's code that do not return.

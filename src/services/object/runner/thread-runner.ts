@@ -1,10 +1,9 @@
 import { MessageChannel } from "node:worker_threads";
 import { RaftError } from "../../../base/errors/errors.ts";
 import { appFlags } from "../../../base/system/app-flags.ts";
-import { createMachineCalls, MachineCalls } from "../../../cluster/threads/machine-calls.ts";
+import { createMachineCalls, describeOverrun, MachineCalls } from "../../../cluster/threads/machine-calls.ts";
 import { Preloads } from "../../../cluster/threads/preloads.ts";
 import { isOutOfMemory, SupervisedThread, type ThreadExit } from "../../../cluster/threads/supervised-thread.ts";
-import { describeOverrun } from "../../../cluster/threads/watchdog.ts";
 import type { Cursor } from "../store/protocol.ts";
 import { hasThrown } from "./invoke.ts";
 import {

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { BroadcastChannel } from "node:worker_threads";
+import { MIN_LOAD_MS } from "../../../cluster/threads/machine-calls.ts";
 import { type Pool, startPool } from "../../../cluster/threads/pool.ts";
-import { MIN_LOAD_MS } from "../../../cluster/threads/watchdog.ts";
 import { LoadError } from "./failure.ts";
 import {
   ENTRIES,
