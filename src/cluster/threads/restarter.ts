@@ -5,7 +5,7 @@ import { type Clock, NODE_CLOCK } from "../../base/time/clock.ts";
 import type { PeerId } from "../../raft/message.ts";
 import { isShortage } from "../../storage/files/shortage.ts";
 import type { EventData } from "../monitoring/cluster-event.ts";
-import { type CurrentCall, describeCall } from "./machine-calls.ts";
+import { type CurrentCall, describeCall, MIN_LOAD_MS } from "./machine-calls.ts";
 
 /**
  * The longest that a restart is postponed while the other peers elect a leader. A starting thread uses most of a core,
@@ -219,12 +219,14 @@ export class RestartPolicy {
       const repeats = call.call === "apply" ? "The entry is committed, so each" : "Each";
       const ifKept =
         call.call === "apply" ? " In a directory or on etcd, start the changed code once with checkReplay: false." : "";
-      const ifSlow = reason?.code === "ERR_MACHINE_STUCK" ? " If the call is only slow, raise stuckMs." : "";
-      return this.#giveUp(
-        `died ${MAX_DEATHS_IN_CALL} times in a row while it was ${describeCall(call)}. ` +
-          `${repeats} start repeats that: change the state machine so that it survives it.${ifKept}${ifSlow}`,
-        reason,
-      );
+      const isStuck = reason?.code === "ERR_MACHINE_STUCK";
+      const ifSlow = isStuck ? " If the call is only slow, raise stuckMs." : "";
+      const advice =
+        isStuck && call.call === "load"
+          ? `If that is only slow, raise stuckMs above ${MIN_LOAD_MS}.`
+          : `${repeats} start repeats that: change the state machine so that it survives it.${ifKept}${ifSlow}`;
+      const problem = `died ${MAX_DEATHS_IN_CALL} times in a row while it was ${describeCall(call)}`;
+      return this.#giveUp(`${problem}. ${advice}`, reason);
     }
     if (this.#exits.length > intensity) {
       return this.#giveUp(

@@ -160,3 +160,11 @@ describe("a command that kills", () => {
     expect(exit(policy, 0, 17)).toMatchObject({ message: expect.stringContaining("index 17") });
   });
 });
+
+test("a machine that loads too slowly is not told to change, but which stuckMs would help", () => {
+  const policy = new RestartPolicy("p1", OPTIONS);
+  const stuck = new RaftError("ERR_MACHINE_STUCK", "p1 was terminated");
+  const decisions = [0, 60_000, 120_000].map((now) => policy.onExit(now, { call: "load", index: 0 }, stuck));
+  const message = expect.stringContaining("loading its state machine. If that is only slow, raise stuckMs above 60000");
+  expect(decisions.at(-1)).toMatchObject({ error: { code: "ERR_GIVEN_UP", message } });
+});
