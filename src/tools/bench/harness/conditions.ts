@@ -66,11 +66,6 @@ export function rowUnder<One extends Row>(conditions: Conditions, row: One) {
   return { ...row, parameters, notes: [...(row.notes ?? []), ...notes] };
 }
 
-/** Whether a note says what the parameter of a condition means. */
-export function explainsCondition(note: string): boolean {
-  return Object.values(NOTES).includes(note);
-}
-
 /** The notes for a row of reads. Without its lease a leader pays for more than the fault alone. */
 export function notesOnReads({ drop = 0, delayMs = 0 }: Conditions): string[] {
   const note =

@@ -1,6 +1,5 @@
 import { html, raw } from "hono/html";
 import { warningsOf } from "../harness/busy.ts";
-import { explainsCondition } from "../harness/conditions.ts";
 import type { BenchDocument } from "../harness/document.ts";
 import { incidentKinds } from "../harness/incidents.ts";
 import { machineLine } from "../harness/machine.ts";
@@ -25,7 +24,9 @@ export function drawReport(document: BenchDocument): string {
   const results = document.results.map(supportedPart);
   const names = [...new Set(results.map(({ bench }) => bench))];
   const notes = [...new Set(results.flatMap((result) => result.notes ?? []))];
-  const conditions = notes.filter(explainsCondition);
+  const parameters = results.flatMap((result) => Object.keys(result.parameters));
+  // The first chart cannot be read without the meaning of its parameters.
+  const meanings = notes.filter((note) => parameters.some((name) => note.startsWith(`"${name}" is `)));
   const missing = skipped.map(({ bench, reason }) => `${bench} was not run: ${reason.split("\n")[0] ?? ""}`);
   const versions = Object.entries(machine.versions).map(([name, version]) => `${name} ${version}`);
   const kinds = incidentKinds(results);
@@ -39,11 +40,11 @@ ${raw(TITLE)}<style>${raw(STYLE)}</style></head><body>
 <h1>${names.length === 1 ? names[0] : "flotilla bench"}</h1>
 <p><code>${command}</code></p>
 ${[...warningsOf(document), ...spoiled].map((text) => html`<p class="warning"><strong>Warning.</strong> ${text}</p>\n`)}
-${answer}${[...conditions, ...missing].map((text) => html`<p>${text}</p>\n`)}${charts}
+${answer}${[...meanings, ...missing].map((text) => html`<p>${text}</p>\n`)}${charts}
 <h2>All figures</h2>
 <p>${isSingleRun(results) ? SINGLE_RUN : SEVERAL_RUNS}</p>
 ${drawTables(results)}
-${notes.filter((note) => !conditions.includes(note)).map((note) => html`<p>${note}</p>\n`)}
+${notes.filter((note) => !meanings.includes(note)).map((note) => html`<p>${note}</p>\n`)}
 <h2>Machine and versions</h2>
 <p>Measured at ${at}. Figures in real time say little about another machine.</p>
 <p>${machineLine(machine)}</p>
