@@ -3,11 +3,15 @@ import { isDurable } from "../../machine/loading/load.ts";
 import { storesState } from "../../machine/state-field/stores-state.ts";
 import type { AnyStateMachine } from "../../machine/state-machine.ts";
 
-/** A field `state` whose snapshot has more pieces is large. Encoding these blocks a peer for about 30 ms. */
+/** A field `state` whose snapshot has more pieces is large. Encoding these blocks a peer for up to 100 ms. */
 const SMALL_PIECES = 64;
 /** A state of tiny values, such as a grid of digits, can have this many times as many pieces within `SMALL_BYTES`. */
 const DENSE_FACTOR = 4;
 const SMALL_BYTES = 1 << 20;
+/** A state of small records becomes large at about this size. */
+const LARGE_BYTES = 2 << 20;
+/** A state that is almost empty has no more pieces. */
+const EMPTY_PIECES = 4;
 
 /** How a peer schedules its periodic snapshots. */
 export interface SnapshotPolicy {
@@ -22,9 +26,19 @@ export interface SnapshotPolicy {
   readonly smallPieces?: number;
 }
 
-/** The `smallPieces` of the next snapshot. A state whose last one was small stays so unless it has grown. */
-export function smallPiecesAfter({ smallPieces }: SnapshotPolicy, last: { readonly bytes: number } | undefined) {
-  return smallPieces && last !== undefined && last.bytes < SMALL_BYTES ? DENSE_FACTOR * smallPieces : smallPieces;
+/**
+ * The `smallPieces` of the next snapshot, which the size of the last one predicts. A small state stays so unless it has grown.
+ * A large one stays so unless it is almost empty, since calls would wait while the peer counted its pieces again.
+ * @param awaitsTurn whether an attempt since then has shown that the state is large.
+ */
+export function smallPiecesAfter(
+  { smallPieces }: SnapshotPolicy,
+  last: { readonly bytes: number } | undefined,
+  awaitsTurn: boolean,
+): number | undefined {
+  if (smallPieces === undefined) return undefined;
+  if (awaitsTurn || (last !== undefined && last.bytes >= LARGE_BYTES)) return Math.min(smallPieces, EMPTY_PIECES);
+  return last !== undefined && last.bytes < SMALL_BYTES ? DENSE_FACTOR * smallPieces : smallPieces;
 }
 
 /** The policy of a cluster with these settings. */

@@ -152,6 +152,29 @@ describe("the leader of a large state", () => {
     expect(peer.snapshots()).toEqual([60]);
   });
 
+  it("hands over without counting the pieces again if its last snapshot was large", () => {
+    const peer = leader({ snapshots: { every: 6, smallPieces: 100 } });
+    peer.machine.pieces = 300;
+    peer.driver.requestSnapshot();
+    peer.step();
+    peer.settle();
+    peer.machine.read = 0;
+    peer.commit(4);
+    peer.step();
+    expect([peer.own.turn, peer.snapshots(), peer.machine.read]).toEqual(["waiting", [2], 4]);
+  });
+
+  it("counts the pieces only once while it awaits its turn", () => {
+    const peer = leader({ snapshots: { every: 6, smallPieces: 100 } });
+    peer.machine.pieces = 150;
+    peer.commit(4);
+    peer.step();
+    expect([peer.own.turn, peer.machine.read]).toEqual(["waiting", 100]);
+    peer.deliver("b", { type: "RequestVote", term: 2, lastLogIndex: 6, lastLogTerm: 1, isTransfer: true });
+    for (let steps = 0; steps < 10 && peer.own.turn !== "encoding"; steps++) peer.driver.iterate();
+    expect([peer.own.turn, peer.machine.read]).toEqual(["encoding", 104]);
+  });
+
   it("takes the snapshot itself if no other voter is up", () => {
     const peer = leader();
     peer.others["b"] = peer.others["c"] = undefined;
