@@ -128,6 +128,10 @@ class StoredWritableCells extends StoredCells implements WritableCells {
   readonly #hasAppend: boolean;
   /** The present entry of each key that this command has read or written. It saves `set` a second lookup. */
   readonly #known = new Map<string, Cell | undefined>();
+  /** The counters that it has read or written. Each of its keys needs them, and a read of the store costs microseconds. */
+  #size: number | undefined;
+  #deletedVersion: number | undefined;
+  #firstDeadline: number | undefined;
 
   /**
    * @param index the index of the command's log entry.
@@ -141,24 +145,37 @@ class StoredWritableCells extends StoredCells implements WritableCells {
     this.#hasAppend = hasAppend;
   }
 
+  override get size(): number {
+    this.#size ??= super.size;
+    return this.#size;
+  }
+
+  override set size(size: number) {
+    this.#size = size;
+    this.#writer.put(SIZE, size);
+  }
+
   /** The first read fixes it. It precedes the first entry, unless commands of the first edition have made entries. */
   get deletedVersion(): number {
-    const stored = this.#writer.get(DELETED_VERSION) as number | undefined;
-    if (stored !== undefined) return stored;
+    this.#deletedVersion ??= this.#writer.get(DELETED_VERSION) as number | undefined;
+    if (this.#deletedVersion !== undefined) return this.#deletedVersion;
     const first = this.#writer.get(SIZE) === undefined ? 0 : this.#index;
     this.deletedVersion = first;
     return first;
   }
 
   set deletedVersion(version: number) {
+    this.#deletedVersion = version;
     this.#writer.put(DELETED_VERSION, version);
   }
 
   override get firstDeadline(): number {
-    return super.firstDeadline;
+    this.#firstDeadline ??= super.firstDeadline;
+    return this.#firstDeadline;
   }
 
   override set firstDeadline(time: number) {
+    this.#firstDeadline = time;
     if (time === Number.POSITIVE_INFINITY) blindDelete(this.#writer, FIRST_DEADLINE);
     else this.#writer.put(FIRST_DEADLINE, time);
   }
@@ -186,10 +203,10 @@ class StoredWritableCells extends StoredCells implements WritableCells {
     if (cell === undefined) {
       if (before === undefined) return;
       blindDelete(state, ENTRY + key);
-      state.put(SIZE, this.size - 1);
+      this.size--;
       return;
     }
-    if (before === undefined) state.put(SIZE, this.size + 1);
+    if (before === undefined) this.size++;
     const { value, version, expiresAt } = cell;
     const record: EntryRecord = expiresAt === undefined ? [value, version] : [value, version, expiresAt];
     // Such a string can be encoded later: it is short enough, and its parts were decoded, so they are well-formed.
