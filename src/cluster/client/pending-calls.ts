@@ -15,6 +15,7 @@ export class PendingCalls {
   readonly #calls = new Numbered<Call>();
   readonly maxBytes: number;
   #count = 0;
+  #total = 0;
   #bytes = 0;
 
   constructor(maxBytes: number) {
@@ -26,7 +27,12 @@ export class PendingCalls {
     return this.#count;
   }
 
-  /** Their size, as `maxPendingBytes` counts it. */
+  /** The number of all requests that the app has made. */
+  get total(): number {
+    return this.#total;
+  }
+
+  /** The size of those that await an answer, as `maxPendingBytes` counts it. */
   get bytes(): number {
     return this.#bytes + CALL_OVERHEAD_BYTES * this.#count;
   }
@@ -41,6 +47,7 @@ export class PendingCalls {
   add(call: Call): void {
     call.place = this.#calls.add(call);
     this.#count += call.weight;
+    this.#total += call.weight;
     if (call.weight > 0) this.#bytes += call.bytes;
   }
 

@@ -14,11 +14,8 @@ import { WatchRounds } from "./watch-rounds.ts";
 const QUERY_PAUSE_MS = 100;
 /** In a backlog, this many sweeps share one round trip and one write to the disk. */
 const SWEEPS_PER_STEP = 4;
-/**
- * The pause after such a step, as a multiple of its duration. The cluster is busy if a call of this process waits, or the
- * log has gained other entries since the last step.
- */
-const PAUSE_FACTOR = { idle: 0.1, busy: 4 } as const;
+/** The pause after such a step, as a multiple of its duration, if the log has gained other entries since the last one. */
+const PAUSE_FACTOR = 4;
 const SENDING: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true };
 
 /** What a sweeper needs from its client. */
@@ -74,16 +71,26 @@ export class Sweeper {
   }
 
   async #step(): Promise<Proposed> {
-    const { clock, pending } = this.#proposer;
+    const { clock } = this.#proposer;
     const began = clock.now();
     const sweeps = Array.from({ length: this.#hasBacklog ? SWEEPS_PER_STEP : 1 }, () => this.#sweep());
     const last = (await Promise.all(sweeps)).at(-1) as Proposed;
     this.#hasBacklog = last.result === true;
-    const isBusy = pending.count > 0 || last.index > this.#index + sweeps.length;
+    const hasOtherEntries = last.index > this.#index + sweeps.length;
     this.#index = last.index;
-    const factor = isBusy ? PAUSE_FACTOR.busy : PAUSE_FACTOR.idle;
-    if (this.#hasBacklog) await sleep(clock, factor * (clock.now() - began), this.#ended.signal);
+    if (this.#hasBacklog) await this.#pause(clock.now() - began, hasOtherEntries);
     return last;
+  }
+
+  /** Leaves the cluster to other calls. Queries leave no entries, so the pause lasts while this process makes new calls. */
+  async #pause(stepMs: number, hasOtherEntries: boolean): Promise<void> {
+    const { clock, pending } = this.#proposer;
+    let isBusy = pending.count > 0;
+    for (let left = PAUSE_FACTOR; left > 0 && (isBusy || hasOtherEntries); left--) {
+      const { total } = pending;
+      await sleep(clock, stepMs, this.#ended.signal);
+      isBusy = pending.total > total;
+    }
   }
 
   #sweep(): Promise<Proposed> {
