@@ -2,14 +2,14 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
-import { afterEach, expect, inject, test, vi } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { fitted, heapLimits } from "../../src/base/system/memory-limit.ts";
 import { parseOptions } from "../../src/cluster/options/supervisor-options.ts";
 import { spawnThread } from "../../src/cluster/threads/thread.ts";
 import { limitsOf } from "../../src/services/etcd/limits.ts";
 import { parseHostOptions } from "../../src/services/hosts/options.ts";
 import { parseObjectOptions } from "../../src/services/object/serving/options.ts";
-import { compiled } from "../built/compiled.ts";
+import { builtUrl, compiled } from "../built/compiled.ts";
 import { ownModule } from "../built/home.ts";
 
 const MIB = 1 << 20;
@@ -93,7 +93,7 @@ test.each([
 test("a thread fits its own caches to the limit that its parent has read", async () => {
   limitTo(256 * MIB);
   heapLimits();
-  const module = JSON.stringify(new URL("src/base/system/memory-limit.js", inject("built")).href);
+  const module = JSON.stringify(new URL("src/base/system/memory-limit.js", builtUrl()).href);
   const code = `import(${module}).then(({ fitted }) => require("node:worker_threads").parentPort.postMessage(fitted(64)))`;
   expect(await once(new Worker(code, { eval: true, execArgv: [] }), "message")).toEqual([8]);
 });

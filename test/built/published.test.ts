@@ -1,9 +1,10 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, inject, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../src/index.ts";
 import { temporaryFolder } from "../storage/fixtures/stores.ts";
+import { builtUrl } from "./compiled.ts";
 import { PUBLISHED } from "./published.ts";
 import { testFiles } from "./test-files.ts";
 
@@ -16,7 +17,7 @@ test("every listed file exists, and every file that is named for kills is listed
 });
 
 test("a listed test's programs come from a build that has no rewritten module", () => {
-  const files = readdirSync(new URL(inject("built")), { recursive: true, encoding: "utf8" });
+  const files = readdirSync(new URL(builtUrl()), { recursive: true, encoding: "utf8" });
   expect(files).toContain(join("src", "peer.bundled.js"));
   expect(files.filter((file) => /\.js\.(cjs|cache)$|node_modules/.test(file))).toEqual([]);
 });

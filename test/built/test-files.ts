@@ -19,10 +19,14 @@ export function pathsOf(names: Readonly<Record<string, string>>): string[] {
 }
 
 /**
- * All test files, each with whether it reaches a module in `test` that matches one of the patterns, or that is missing.
+ * The test files, by default all, each with whether it reaches a module in `test` that matches one of the patterns, or that is missing.
  * @returns paths relative to `root`.
  */
-export function testsReaching(root: string, patterns: readonly RegExp[]): { path: string; reaches: boolean }[] {
+export function testsReaching(
+  root: string,
+  patterns: readonly RegExp[],
+  tests = testFiles(root),
+): { path: string; reaches: boolean }[] {
   const folder = join(root, "test", sep);
   const modules = new Map<string, Module>();
   const reaches = (test: string) => {
@@ -34,7 +38,7 @@ export function testsReaching(root: string, patterns: readonly RegExp[]): { path
     }
     return false;
   };
-  return testFiles(root).map((path) => ({ path, reaches: reaches(path) }));
+  return tests.map((path) => ({ path, reaches: reaches(path) }));
 }
 
 interface Module {

@@ -2,7 +2,7 @@ import { cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/pro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { inject } from "vitest";
+import { publishedUrl } from "../built/compiled.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -23,7 +23,7 @@ export async function makeProject(name = "app", copied: readonly string[] = []):
   const modules = join(folder, "node_modules");
   await mkdir(join(modules, "flotilla"), { recursive: true });
   await cp(join(ROOT, "package.json"), join(modules, "flotilla/package.json"));
-  await cp(new URL("src", inject("published")), join(modules, "flotilla/dist"), { recursive: true });
+  await cp(new URL("src", publishedUrl()), join(modules, "flotilla/dist"), { recursive: true });
   for (const entry of await readdir(join(ROOT, "node_modules"))) {
     const [from, to] = [join(ROOT, "node_modules", entry), join(modules, entry)];
     await (copied.includes(entry) ? cp(from, to, { recursive: true }) : symlink(from, to));

@@ -4,7 +4,7 @@ import { appendFileSync, linkSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { describe, expect, inject, it, onTestFinished, vi } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { readLibc } from "../../src/base/system/platform.ts";
 import { EMPTY_SAVE } from "../../src/raft/effects.ts";
 import * as copying from "../../src/storage/backup/copy-store.ts";
@@ -13,6 +13,7 @@ import { inspectStore } from "../../src/storage/inspection/inspect-store.ts";
 import { openForReading } from "../../src/storage/inspection/lmdb-reader.ts";
 import { readablePath } from "../../src/storage/inspection/readable-path.ts";
 import { dataFile, foreignLibc, lockFile } from "../../src/storage/lmdb/lmdb-file.ts";
+import { builtUrl } from "../built/compiled.ts";
 import { canRecord } from "../soak/power/recording.ts";
 import { OPTIONS } from "../storage/fixtures/options.ts";
 import { temporaryFolder } from "../storage/fixtures/stores.ts";
@@ -51,7 +52,7 @@ it.runIf(hasGlibc && canRecord())("a writer or a reader opens a store while its 
 
 it.runIf(hasGlibc && canRecord())("a store waits for each lock that the system refuses, as macOS does", async () => {
   const program = `
-    import { LmdbStore, noGate } from ${JSON.stringify(new URL("src/storage/index.js", inject("built")))};
+    import { LmdbStore, noGate } from ${JSON.stringify(new URL("src/storage/index.js", builtUrl()))};
     const options = { ...${JSON.stringify({ ...OPTIONS, path: folder() })}, gate: noGate };
     for (const durability of ["disk", "process", "disk"]) {
       const store = await LmdbStore.open({ ...options, durability });

@@ -1,9 +1,10 @@
 import { execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { expect, inject, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
+import { builtUrl } from "../../built/compiled.ts";
 import type { Report } from "../../fixtures/attached-app.ts";
 import { suspend } from "../../fixtures/suspend.ts";
 import { emptyDirectories } from "../fixtures/directories.ts";
@@ -12,7 +13,7 @@ import { newDirectory, share } from "./shared.ts";
 type App = Awaited<ReturnType<typeof load>>;
 
 async function load([directory, ...others]: readonly [string, ...string[]], name: string) {
-  const child = fork(new URL("test/fixtures/attached-app.js", inject("built")), [directory, name, ...others], {
+  const child = fork(new URL("test/fixtures/attached-app.js", builtUrl()), [directory, name, ...others], {
     execArgv: [],
   });
   const exited = once(child, "close");
@@ -120,7 +121,7 @@ test("a process attaches, reads and writes while the owner's app waits for it sy
   // Peers that start later get a channel to the relay too.
   await Promise.all(owner.supervisor?.peers.map((peer) => peer.crash()) ?? []);
   const program = `
-    const { Supervisor } = await import(${JSON.stringify(`${inject("built")}src/index.js`)});
+    const { Supervisor } = await import(${JSON.stringify(`${builtUrl()}src/index.js`)});
     const cluster = await Supervisor.start({ directory: ${JSON.stringify(directory)}, attach: true });
     await cluster.session().propose({ op: "append", key: "k", value: " guest" }, { timeoutMs: 60_000 });
     console.log(await cluster.query({ op: "get", key: "k" }, { timeoutMs: 60_000 }));

@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import { expect, inject, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createGates, nextGate, retireGate } from "../../../src/actors/shared/gates.ts";
 import { GateState } from "../../../src/storage/gate.ts";
+import { builtUrl } from "../../built/compiled.ts";
 
 const EXITING = `
   const { url, gates } = require("node:worker_threads").workerData;
@@ -16,7 +17,7 @@ const EXITING = `
 test("an exiting thread requests all gates at once, and waits for a start that takes seconds", async () => {
   const gates = new Int32Array(createGates());
   const held = [nextGate(gates), nextGate(gates)] as number[];
-  const url = `${inject("built")}src/actors/shared/gates.js`;
+  const url = `${builtUrl()}src/actors/shared/gates.js`;
   const thread = new Worker(EXITING, { eval: true, workerData: { url, gates } });
   onTestFinished(() => void thread.terminate());
   const exited = once(thread, "exit");

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { expect, inject, onTestFinished, test, vi } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { inspectArchive } from "../../../src/cluster/archive/inspect-archive.ts";
+import { builtUrl } from "../../built/compiled.ts";
 import type { Report } from "../../fixtures/confirming-app.ts";
 import { newDirectory } from "./fixtures/clusters.ts";
 import { hasMinio, startMinio } from "./fixtures/minio.ts";
@@ -28,7 +29,7 @@ test.skipIf(!hasMinio)("nothing that archived() has confirmed is lost by kills",
   const random = seededRandom(inject("seed"));
   // Bases and retention are part of what the kills interrupt.
   const archive = { url: `${minio.url}/kills`, restore: true, everyMs: 50, retainMs: 2_000 };
-  const program = new URL("test/fixtures/confirming-app.js", inject("built"));
+  const program = new URL("test/fixtures/confirming-app.js", builtUrl());
   const confirmed: number[] = [];
   let directory = "";
   /** How long the last complete restore and start have taken. */

@@ -1,9 +1,10 @@
-import { afterAll, beforeAll, expect, inject, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { RaftError, Supervisor } from "../../../src/index.ts";
+import { builtUrl } from "../../built/compiled.ts";
 
 let supervisor: Supervisor;
 beforeAll(async () => {
-  const machine = new URL("test/fixtures/refusing-machine.js", inject("built"));
+  const machine = new URL("test/fixtures/refusing-machine.js", builtUrl());
   supervisor = await Supervisor.start({ peers: 1, durability: "process", machine });
 });
 afterAll(() => supervisor.stop());

@@ -1,10 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, inject, test } from "vitest";
+import { expect, test } from "vitest";
 import { openCluster } from "../../../src/cluster/directory/open-cluster.ts";
 import { share } from "../../actors/attach/shared.ts";
 import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
+import { builtUrl } from "../../built/compiled.ts";
 
 const USER = 65_534;
 const asRoot = test.runIf(process.getuid?.() === 0);
@@ -21,7 +22,7 @@ function volume(): string {
 /** Opens and releases a directory as the user. @returns the message of the error, if there is one. */
 function openAsUser(directory: string): string {
   const program = `
-    const { openCluster } = await import(${JSON.stringify(`${inject("built")}src/cluster/directory/open-cluster.js`)});
+    const { openCluster } = await import(${JSON.stringify(`${builtUrl()}src/cluster/directory/open-cluster.js`)});
     process.setgid(${USER});
     process.setuid(${USER});
     await openCluster({ directory: ${JSON.stringify(directory)}, peers: ["a"], durability: "disk" })

@@ -2,9 +2,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, inject, it } from "vitest";
+import { expect, it } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { allUp, applied, Recorder, raftError, startCluster, temporaryFolder } from "../../actors/fixtures/cluster.ts";
+import { builtUrl } from "../../built/compiled.ts";
 
 /** Objects that replace a file, so that no user can read it, not even root. */
 const IN_ITS_PLACE = [
@@ -67,7 +68,7 @@ it.runIf(process.getuid?.() === 0)("another user's stores are refused at once, w
   const directory = temporaryFolder();
   await (await Supervisor.start({ directory })).stop();
   chmodSync(directory, 0o777);
-  const module = new URL("src/index.js", inject("built")).href;
+  const module = new URL("src/index.js", builtUrl()).href;
   const start = `import(${JSON.stringify(module)})
     .catch(() => process.exit(7))
     .then(({ Supervisor }) => Supervisor.start({ directory: process.argv[1] }))

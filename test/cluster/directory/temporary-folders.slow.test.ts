@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, inject, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
+import { builtUrl } from "../../built/compiled.ts";
 import { suspend } from "../../fixtures/suspend.ts";
 
 const TMPDIR = tmpdir();
@@ -25,7 +26,7 @@ async function app(
   directory?: string,
 ): Promise<{ path: string; suspend: () => Promise<void>; kill: () => Promise<void> }> {
   const options = JSON.stringify({ peers: 1, directory });
-  const program = `import(${JSON.stringify(new URL("src/index.js", inject("built")).href)})
+  const program = `import(${JSON.stringify(new URL("src/index.js", builtUrl()).href)})
     .then(({ Supervisor }) => Supervisor.start(${options}))
     .then((supervisor) => console.log(supervisor.directory));`;
   const child = spawn(process.execPath, ["-e", program], { stdio: ["ignore", "pipe", "inherit"] });

@@ -3,9 +3,10 @@ import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, inject, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Replicated } from "../../../src/services/object/api/replicate-handle.ts";
 import { type ReplicateOptions, replicate } from "../../../src/services/object/replicate.ts";
+import { builtUrl } from "../../built/compiled.ts";
 
 /** What all versions of the class have. */
 declare class Total {
@@ -102,7 +103,7 @@ for (let clients = 0; clients < 16; clients++) client();`;
 /** Runs the app in the folder and kills it. @returns how many calls were acknowledged, and how many there were. */
 async function killUnderLoad(folder: string) {
   await writeFile(join(folder, "app.mjs"), APP);
-  const flotilla = new URL("src/index.js", inject("built")).href;
+  const flotilla = new URL("src/index.js", builtUrl()).href;
   const args = [join(folder, "app.mjs"), flotilla, join(folder, "total.mjs"), join(folder, "data")];
   const app = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(app, "close");

@@ -2,8 +2,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, inject, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { type LivenessSocket, openLivenessSocket, probe } from "../../../src/storage/lock/liveness-socket.ts";
+import { builtUrl } from "../../built/compiled.ts";
 import { temporaryFolder } from "../fixtures/stores.ts";
 
 function folder(): string {
@@ -48,7 +49,7 @@ it("is closed if there is another file in its place, as in some copies", async (
 
 it("is closed after the death of the node:cluster worker that opened it, although the primary process lives", async () => {
   const path = folder();
-  const module = new URL("src/storage/lock/liveness-socket.js", inject("built")).href;
+  const module = new URL("src/storage/lock/liveness-socket.js", builtUrl()).href;
   const program = join(path, "program.mjs");
   writeFileSync(
     program,

@@ -7,6 +7,7 @@ import { expect, inject, onTestFinished, test } from "vitest";
 import { seededRandom } from "../../../../../src/base/random.ts";
 import { replicate } from "../../../../../src/index.ts";
 import { temporaryFolder } from "../../../../actors/fixtures/cluster.ts";
+import { builtUrl } from "../../../../built/compiled.ts";
 import { expectLedger, unpackAside } from "../../../../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger } from "../../../../compatibility/states.ts";
 import { expectEqualPeers } from "./equal-peers.ts";
@@ -17,7 +18,7 @@ test("an upgrade that is interrupted by SIGKILL at any moment loses nothing", as
   /** Upgrades in a process that is killed when it is done, or after this time. @returns the time that it had. */
   const run = async (directory: string, killMs?: number) => {
     const program = `
-        const { replicate } = await import(${JSON.stringify(new URL("src/index.js", inject("built")))});
+        const { replicate } = await import(${JSON.stringify(new URL("src/index.js", builtUrl()))});
         console.log("begun");
         await replicate(${JSON.stringify(LEDGER)}, ${JSON.stringify({ directory, argument: ARGUMENT })});
         process.kill(process.pid, "SIGKILL");`;
