@@ -29,6 +29,35 @@ test("failures are grouped, and a group is retried once although it fails again"
   expect(await app.queues()).toMatchObject([{ failed: 30 }]);
 });
 
+test.each([
+  ["mailbox is full: user#@example.com", 300, "mailbox is full: *"],
+  ["Request failed with status code 503", 30, "Request failed with status code 503"],
+  [
+    "ENOENT: no such file or directory, open '/uploads/#/My Scan.pdf'",
+    30,
+    "ENOENT: no such file or directory, open '*'",
+  ],
+])("the overview, the list and a retry agree on the group of %j", async (message, count, group) => {
+  const { app, go } = await openClinic();
+  await app.work("mail", (error: string) => Promise.reject(new PermanentError(error)));
+  const errors = [
+    ...Array.from({ length: count }, (_, at) => message.replace("#", `${at % 100}`)),
+    ...Array(4).fill("Request failed with status code 400"),
+  ];
+  await Promise.all(errors.map((error) => app.enqueue("mail", error)));
+  await app.clock.advance(1_000);
+  const overview = await go("");
+  expect(overview.text).toContain(`The most frequent error: PermanentError: ${group}`);
+  const tasks = await overview.click("Show tasks");
+  expect(tasks.text).toContain(`${count} PermanentError: ${group}`);
+  await app.pauseQueue("mail");
+  const retried = await (await tasks.click("Retry these…")).submit(`Retry ${count} tasks`);
+  expect(retried.text).toContain(`Retried ${count} tasks`);
+  expect((await app.countTasks({ state: "failed" })).errors).toEqual([
+    { error: "PermanentError: Request failed with status code 400", count: 4 },
+  ]);
+});
+
 test.each(["..", "a/b", "%", " a\nb\r ", '"><i>&x=#+'])("the id and key %j survive links and forms", async (name) => {
   const { app, go } = await openClinic();
   for (const key of [name, `${name}2`]) await app.Patient.get(name).plan(1_000, key);

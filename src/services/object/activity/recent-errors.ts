@@ -5,19 +5,17 @@ import { HOUR_MS } from "../store/activity/format.ts";
 /** How many groups of errors are remembered in all, and how many characters of each one's latest text. */
 const MAX_GROUPS = 1_000;
 const TEXT_LENGTH = 300;
-/** How many of a group's latest texts are counted one by one. */
-const MAX_TEXTS = 16;
 
 export interface Seen {
   readonly source: string;
+  /** See `errorGroupOf`. */
+  readonly group: string;
   readonly text: string;
   readonly isFault: boolean;
   readonly count: number;
   readonly at: number;
-  /** Its latest texts, the least recent first. A retry adds nothing to their counts, so they count tasks, timers or calls. */
-  readonly texts: Map<string, { readonly count: number; readonly at: number }>;
-  /** The sum of those counts for the texts that it no longer has. */
-  readonly others: number;
+  /** Like `count`, but without retries. So it counts tasks, timers or calls. */
+  readonly items: number;
 }
 
 /**
@@ -39,18 +37,11 @@ export class RecentErrors {
   add(source: string, error: string, isFault: boolean, now: number, isRetry = false): void {
     this.#expire(now);
     const text = printed(error, TEXT_LENGTH);
-    const key = `${source}\0${errorGroupOf(text)}`;
-    let { count = 0, others = 0, texts = new Map() as Seen["texts"] } = this.#groups.get(key) ?? {};
-    const before = texts.get(text)?.count ?? 0;
-    texts.delete(text);
-    texts.set(text, { count: before + Number(!isRetry), at: now });
-    for (const [old, dropped] of texts) {
-      if (texts.size <= MAX_TEXTS) break;
-      texts.delete(old);
-      others += dropped.count;
-    }
+    const group = errorGroupOf(error);
+    const key = `${source}\0${group}`;
+    const { count = 0, items = 0 } = this.#groups.get(key) ?? {};
     this.#groups.delete(key);
-    this.#groups.set(key, { source, text, isFault, count: count + 1, at: now, texts, others });
+    this.#groups.set(key, { source, group, text, isFault, count: count + 1, at: now, items: items + Number(!isRetry) });
   }
 
   /** The source's groups, the largest first. */

@@ -30,7 +30,10 @@ export interface WorkConditions {
   readonly errorInAnyCase?: string | undefined;
   /** The last error is exactly this one, in its first 200 characters. Give a whole `error`, or one of a count's `errors`. */
   readonly exactError?: string | undefined;
-  /** The last error is this one, but for its numbers, ids and addresses. Give a whole `error`, or a `group` from a count. */
+  /**
+   * The last error is this one, but for its numbers, ids, addresses, paths and durations. A status code must be the same. Give a
+   * whole `error`, or a `group` from a count.
+   */
   readonly errorGroup?: string | undefined;
   /**
    * The `asOf` of a count's details. It leaves out the work that was added since then, or has failed in a new way. It means

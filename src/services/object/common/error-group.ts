@@ -1,22 +1,26 @@
-// The store applies filters to logged commits, so the results of this file must never change. That is also why it uses no
-// Unicode properties, which depend on the version of Node.js.
+import { CHUNK, maskIds, oneLine, splitName } from "./error-pattern.ts";
 
-/** How many characters of an error count, and how many a group has at most. */
-const READ_LENGTH = 4_000;
+/** How many characters a group has at most. */
 const GROUP_LENGTH = 200;
 
-/** The characters between spaces, quotes and brackets. */
-const CHUNK = /[^ <>"'`(),;[\]{}]+/g;
-const WORD = /[\w-]+/g;
-const IPV6 = /^[0-9a-f]*(?::[0-9a-f]*){2,}\.?$/i;
-/** Three labels or more. The last must be a usual one, since a path of properties looks alike. */
-const HOST = /^(?:[a-z\d-]+\.){2,}(?:com|net|org|dev|app|internal|local|[a-z]{2})(?::\d+)?[.:]?$/;
-/** Placeholders with only punctuation between them, as are left of a time, an IP address or a list. */
-const RUN = /\+?\*(?:[ .:,/+=]*\*)*=*/g;
+/** An absolute path in quotes, which may have spaces. */
+const QUOTED_PATH = /(?<=['"])(?:[A-Z]:)?[\\/][^'"]+(?=['"])/g;
+/** A chunk that begins with a slash, has two, or ends with a file's extension after one. "text/html" is none. */
+const PATH = /^[.~]*[\\/].|[\\/].*[\\/]|[\\/][^\\/]*\.[a-z]\w*[.:]?$/i;
+const DURATION = /\b\d[\d.]{0,20} (?:ms|s|(?:millisecond|second|sec|minute|min|hour|day)s?)\b/g;
+
+/** Only the word before a number tells a status code from an id or an amount. */
+const STATUS = new RegExp(
+  String.raw`((?:(?<=(?:status|code)[ :="'([]{1,4})\d{1,3}` +
+    String.raw`|(?<=(?:http(?:/[\d.*]{1,3})?|error|exception|failed|response|returned|answered|received|\bgot|\bwith)[ :="'([]{1,4})[45]\d\d` +
+    String.raw`)(?![\w@]|[.,:-]\d))`,
+  "i",
+);
 
 /**
- * An error's text with `*` in place of its numbers, ids and addresses, on one line of up to 200 characters. Errors with the
- * same group usually have the same cause. A group is its own group.
+ * The one grouping of errors, for health, logs, counts and filters: the text with `*` in place of its numbers, ids, addresses,
+ * paths and durations, on one line of up to 200 characters. Status codes stay, since they tell causes apart. A group is its own
+ * group.
  */
 export function errorGroupOf(error: string): string {
   // A placeholder or the cut may have made another word look like an id. No pass lengthens a text that is not empty.
@@ -25,34 +29,15 @@ export function errorGroupOf(error: string): string {
 }
 
 function normalized(error: string): string {
-  const line = error.slice(0, READ_LENGTH).replace(/[\s\0]+/g, " ");
-  const [name = ""] = /^[A-Z]\w{0,80}(?=:)/.exec(line) ?? [];
-  const masked = name + line.slice(name.length).replace(CHUNK, mask).replace(RUN, "*");
-  return shortened(masked.trim()) || "*";
-}
-
-function mask(chunk: string): string {
-  const isAddress = chunk.includes("@") || chunk.includes("://") || IPV6.test(chunk) || HOST.test(chunk);
-  return isAddress ? "*" : chunk.replace(WORD, (word) => (isId(word) ? "*" : word));
-}
-
-/** Whether a word has a digit, or else is hexadecimal or mixes the cases as random letters do. */
-function isId(word: string): boolean {
-  if (/\d/.test(word)) return true;
-  if (word.length < 8) return false;
-  if (/^(?:[a-z]+_)?[a-f-]{8,}$/.test(word)) return true;
-  const letters = word.replace(/^[a-z]+_|[_-]/g, "");
-  const capitals = letters.replace(/[a-z]/g, "").length;
-  return letters.length >= 10 && capitals >= letters.length / 4 && capitals < letters.length;
-}
-
-/** Cuts between chunks if it can, and leaves no half of a surrogate pair. */
-function shortened(text: string): string {
-  const end = text.length <= GROUP_LENGTH ? text.length : text.lastIndexOf(" ", GROUP_LENGTH);
-  const start = end > GROUP_LENGTH / 2 || end === text.length ? text.slice(0, end) : cutChunk(text);
-  return start.replace(/[\ud800-\udfff]/gu, "\ufffd");
-}
-
-function cutChunk(text: string): string {
-  return text.slice(0, GROUP_LENGTH).replace(/[\w:. -]+$/, "");
+  const [name, message] = splitName(oneLine(error));
+  const text = message
+    .replace(QUOTED_PATH, "*")
+    .replace(CHUNK, (chunk) => (PATH.test(chunk) ? "*" : chunk))
+    .replace(DURATION, "*");
+  // The odd parts are the status codes.
+  const parts = (name + text).split(STATUS).map((part, at) => {
+    if (at === 0) return name + maskIds(part.slice(name.length));
+    return at % 2 === 1 ? part : maskIds(part);
+  });
+  return parts.join("").trim().slice(0, GROUP_LENGTH).toWellFormed() || "*";
 }

@@ -1,3 +1,4 @@
+import { errorGroupOf } from "../../common/error-group.ts";
 import { classIn, QUEUE_MARK, queueIn } from "../../common/object-names.ts";
 import type { Timer } from "../protocol.ts";
 import { groupOf, waitingStateOf } from "./work-filter.ts";
@@ -10,7 +11,7 @@ export class DetailsCounter {
   readonly #scheduled = new Map<string, ScheduledWork>();
 
   add(object: string, work: Timer, now: number): void {
-    const group = groupOf(object, work);
+    const group = groupOf(object, work, errorGroupOf);
     if (group !== undefined) this.#groups.set(group, (this.#groups.get(group) ?? 0) + 1);
     const state = waitingStateOf(work, now);
     if (state === "retrying") this.#retrying++;

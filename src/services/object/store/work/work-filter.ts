@@ -1,5 +1,5 @@
 import { printed, withDetails } from "../../../../base/errors/thrown.ts";
-import { errorGroupOf } from "../../common/error-group.ts";
+import { errorPatternOf } from "../../common/error-pattern.ts";
 import { classIn, idIn, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
 import { includesSpelling } from "../../common/spellings.ts";
 import type { KeyedTimer, Task, Timer } from "../protocol.ts";
@@ -16,8 +16,16 @@ const COUNTED_LENGTH = 200;
  * Whether work of the filter's kind meets all its conditions.
  * @param since see `sinceFor`.
  * @param now on the wall clock.
+ * @param group what `errorGroup` is compared with. A query passes `errorGroupOf`. Only the logs of 0.4.0 and earlier have that
+ * condition, as a pattern.
  */
-export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, since: number, now: number): boolean {
+export function matches(
+  filter: WorkFilter,
+  [object, key, work]: KeyedTimer,
+  since: number,
+  now: number,
+  group = errorPatternOf,
+): boolean {
   const { failedAt = Number.NaN, isCancelled } = work as Task;
   return (
     !isCancelled &&
@@ -32,13 +40,13 @@ export function matches(filter: WorkFilter, [object, key, work]: KeyedTimer, sin
     (filter.error === undefined || errorOf(object, work)?.includes(filter.error) === true) &&
     (filter.errorSpellings === undefined || includesSpelling(errorOf(object, work) ?? "", filter.errorSpellings)) &&
     (filter.exactError === undefined || filter.exactError === countedText(errorOf(object, work) ?? "")) &&
-    (filter.errorGroup === undefined || filter.errorGroup === groupOf(object, work))
+    (filter.errorGroup === undefined || filter.errorGroup === groupOf(object, work, group))
   );
 }
 
 /**
  * Whether a change leaves work in its condition, and so among what an operator has counted. It does unless the work is another
- * timer, has failed for good, is retried after that, or has an error of another group. A lease is no such change, nor is the next
+ * timer, has failed for good, is retried after that, or has an error of another pattern. A lease is no such change, nor is the next
  * occurrence of a timer that repeats.
  */
 export function keepsCondition(object: string, before: Timer, after: Timer): boolean {
@@ -47,7 +55,7 @@ export function keepsCondition(object: string, before: Timer, after: Timer): boo
   return (
     (object.startsWith(QUEUE_MARK) || (before.at === after.at && before.method === after.method)) &&
     (before.due === null) === (after.due === null) &&
-    (before.error === after.error || groupOf(object, before) === groupOf(object, after))
+    (before.error === after.error || groupOf(object, before, errorPatternOf) === groupOf(object, after, errorPatternOf))
   );
 }
 
@@ -81,9 +89,10 @@ export function countedText(error: string): string {
   return error.length <= COUNTED_LENGTH ? error : printed(error, COUNTED_LENGTH).replace(/\ufffd$/, "");
 }
 
-export function groupOf(object: string, work: Timer): string | undefined {
+/** Undefined if the work has no error. */
+export function groupOf(object: string, work: Timer, group: (error: string) => string): string | undefined {
   const error = errorOf(object, work);
-  return error === undefined ? undefined : errorGroupOf(error);
+  return error === undefined ? undefined : group(error);
 }
 
 /** The stack of the last error. A timer stores it as a part of the error's text. */

@@ -1,4 +1,5 @@
 import type { StateRange, StateReader } from "../../../../machine/state-machine.ts";
+import { errorGroupOf } from "../../common/error-group.ts";
 import { nameOf, QUEUE_MARK, SINGLETON } from "../../common/object-names.ts";
 import { FAILED_PREFIX, FAILED_TASK_PREFIX, TIMER_PREFIX } from "../keys.ts";
 import type { KeyedTimer, Task, TimerPage } from "../protocol.ts";
@@ -79,7 +80,7 @@ function scan(
       const work: KeyedTimer = [object, key, stored[1]];
       const bytes = bytesOf(work);
       total += bytes;
-      if (matches(filter, work, sinceFor(action, object, stored), now)) visit(work, stored, bytes);
+      if (matches(filter, work, sinceFor(action, object, stored), now, errorGroupOf)) visit(work, stored, bytes);
     }
   }
   return undefined;
