@@ -108,6 +108,11 @@ export class RunningConsumer<Event> implements EventConsumer {
     this.ended = this.#run();
   }
 
+  /** Whether it holds the lease, as far as it knows. Otherwise it stands by, and sees no failures. */
+  get isActive(): boolean {
+    return this.#seen?.holder === this.#id;
+  }
+
   stop(): Promise<void> {
     this.#stopping.abort();
     this.#delivery.abort();

@@ -53,7 +53,7 @@ export class ConsumerWatch {
       if (finding !== undefined)
         problems.push({ ...warning("consumer-lag", behind + finding, advice), consumer: name });
       else if (consumer.failures === undefined)
-        unseen.push(`${behind}. Only a process that runs it sees whether it fails.`);
+        unseen.push(`${behind}. Only the process that runs it now sees whether it fails.`);
     }
     this.#marks = marks;
     return { problems, unseen };

@@ -18,6 +18,12 @@ const FEW = 3;
 const WORK = { lead: 4, success: 1, other: 0 };
 const CALLS = { lead: 5, success: 4, other: 1 / 3 };
 
+/**
+ * Retries are an outage too if they lead in the same way, and belong to at least `items` tasks or timers. If one task in ten always
+ * fails, only half of all attempts do.
+ */
+const RETRIES = { lead: 30, success: 3, items: 8 };
+
 /** The recent calls of a method, or the recent attempts of a queue or of a class's timers, most of which have failed. */
 export interface Outage {
   /** The method's name, if it is one of calls. */
@@ -28,6 +34,8 @@ export interface Outage {
   readonly since: number;
   /** Whether several items have failed that are not among the failed work now: they are retrying, or have ended with `onFailure`. */
   readonly isWidespread: boolean;
+  /** Whether only its retries show it. Then it is over once no work waits. */
+  readonly isOfRetries?: true;
 }
 
 type Minute = { readonly at: number } & Record<"attempts" | "failed" | "faults" | "items", number>;
@@ -53,7 +61,7 @@ export function findOutages(steps: readonly Step[], hasClasses: boolean, now: nu
   const outages = new Map<string, Outage>();
   for (const [source, { method, minutes }] of bySource) {
     const all = [...minutes.values()].sort((one, other) => other.at - one.at);
-    const outage = outageIn(all, method, now);
+    const outage = outageIn(all, method, now) ?? retriesIn(all, now);
     if (outage !== undefined) outages.set(source, outage);
   }
   return outages;
@@ -89,6 +97,21 @@ function outageIn(minutes: readonly Minute[], method: string | undefined, now: n
         : undefined;
     }
     if (isSample || successes - faults >= FEW) break;
+  }
+  return undefined;
+}
+
+/** The outage of a source whose work keeps failing, although first failures no longer outnumber its successes. */
+function retriesIn(minutes: readonly Minute[], now: number): Outage | undefined {
+  let sum: Minute = { at: now, attempts: 0, failed: 0, faults: 0, items: 0 };
+  for (const minute of minutes.filter(({ at }) => at >= now - RECENT_MS)) {
+    sum = add(sum, minute);
+    const { attempts, failed, items } = sum;
+    const successes = attempts - failed;
+    const distinct = items.toString(2).replaceAll("0", "").length;
+    if (failed - RETRIES.success * successes >= RETRIES.lead && distinct >= RETRIES.items)
+      return { method: undefined, attempts, failed, since: minute.at, isWidespread: true, isOfRetries: true };
+    if (successes - failed >= FEW) break;
   }
   return undefined;
 }

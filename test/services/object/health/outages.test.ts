@@ -87,6 +87,21 @@ test.each(["task", "timer"])(
   },
 );
 
+test("a queue whose retries keep failing stays an outage beside some successes, until none waits", async () => {
+  let isDown = true;
+  await using shop = await openShop((isBad) => new Order().ship(isBad && isDown));
+  const { app, isFailingAfter } = shop;
+  const place = (count: number, isBad: boolean) =>
+    Promise.all(numbers(count).map((at) => app.Order.get(`${isBad} ${at}`).place("task", isBad)));
+  await place(60, true);
+  expect(await isFailingAfter(35_000)).toBe(true);
+  await place(60, false);
+  expect(await isFailingAfter(1)).toBe(true);
+  isDown = false;
+  await app.retryTasks({ state: "retrying" });
+  expect(await isFailingAfter(1)).toBe(false);
+});
+
 test("a result that cannot be stored leaves a failed task, which is reported", async () => {
   await using shop = await openShop(() => new (class Receipt {})());
   for (const at of numbers(5)) await shop.app.Order.get(`${at}`).place("task", false);
