@@ -1,11 +1,10 @@
 import { Hono } from "hono";
-import { messageOf } from "../../base/errors/thrown.ts";
 import { ACTIONS } from "./actions/all.ts";
 import { begin, perform, review } from "./actions/flow.ts";
 import type { Context, Shared } from "./context.ts";
 import { TASKS, TIMERS } from "./data/work.ts";
 import { authorize } from "./http/access.ts";
-import { HttpError, statusOf } from "./http/errors.ts";
+import { HttpError } from "./http/errors.ts";
 import type { Respond } from "./http/incoming.ts";
 import { parseParams } from "./http/params.ts";
 import { activityPage } from "./pages/activity.ts";
@@ -15,7 +14,7 @@ import { objectPage } from "./pages/object.ts";
 import { healthJson, overviewPage } from "./pages/overview.ts";
 import { progressPage } from "./pages/progress.ts";
 import { workPage } from "./pages/work.ts";
-import { errorPage, HEADERS } from "./view/layout.ts";
+import { errorPage, HEADERS, refusalPage } from "./view/layout.ts";
 
 /** Ids, keys and names are always in the query, since browsers and proxies normalize paths such as "..". */
 function newRouter() {
@@ -49,9 +48,7 @@ export function responderOf(shared: Shared): Respond {
     return router.fetch(new Request(`http://localhost${path}`, { method }), context);
   };
   return async (incoming, user) => {
-    const response = await route(incoming, user).catch(
-      (error: unknown) => new Response(messageOf(error), { status: statusOf(error) }),
-    );
+    const response = await route(incoming, user).catch((error: unknown) => refusalPage(incoming.base, error));
     for (const [name, value] of Object.entries(HEADERS)) response.headers.set(name, value);
     return response;
   };

@@ -98,6 +98,16 @@ test("it needs a user with a name, and canWrite must be true", async () => {
   expect(page.text).not.toMatch(/Edit|Erase|Call/);
 });
 
+test.each([
+  [{ name: "ada" }, 403, "read-only access"],
+  [{ name: "" }, 401, "Sign in first"],
+])("a form that %j sends gets a page with a way back", async (user, status, reason) => {
+  const { ops, send } = await openClinic();
+  const page = await (await visit(send, PAUSE)).submit("Pause", {}, senderOf(ops, user));
+  expect(page).toMatchObject({ status, text: expect.stringContaining(reason) });
+  expect((await page.click("Back to the overview")).path).toBe("/ops/");
+});
+
 test.each<[Record<string, string>, number]>([
   [{ "Sec-Fetch-Site": "same-origin", Origin: "https://public.test" }, 303],
   [{ "Sec-Fetch-Site": "same-site", Origin: "http://localhost" }, 403],
@@ -121,10 +131,12 @@ test.each<Record<string, string>>([
 ])("behind a proxy that sends %j, the refusal names the port, and its advice works", async (forwarded) => {
   const { app, send } = await openClinic();
   const headers = { Origin: "http://ops.test:8080", ...forwarded };
-  const refusal = await send(PAUSE, { method: "POST", headers });
+  const refusal = await visit(send, PAUSE, { method: "POST", headers });
   expect(refusal.status).toBe(403);
-  expect(refusal.headers.get("Content-Type")).toMatch(/^text\/plain/);
-  expect(await refusal.text()).toMatch(/from "http:\/\/ops.test:8080" to "ops.test".* with its port/);
+  expect(refusal.text).toMatch(/from "http:\/\/ops.test:8080" to "ops.test".* with its port/);
+  const markup = await visit(send, PAUSE, { method: "POST", headers: { ...headers, Origin: "<i>" } });
+  expect(markup.text).toContain('from "<i>"');
+  expect(markup.html).not.toContain("<i>");
   expect(await app.queues()).toEqual([]);
   for (const name of ["Host", "X-Forwarded-Host"])
     expect((await send(PAUSE, { method: "POST", headers: { ...headers, [name]: "ops.test:8080" } })).status).toBe(303);

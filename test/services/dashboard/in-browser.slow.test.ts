@@ -3,7 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Dashboard } from "../../../src/services/dashboard/index.ts";
 import { useReusedThreads } from "../../built/thread.ts";
 import { Browser, CHROMIUM, type Tab } from "../../tools/page/browser.ts";
-import { express, inExpress, inFastify, inNode, serve } from "./servers.ts";
+import { openReleases } from "./fixtures/releases.ts";
+import { alternating, express, inExpress, inFastify, inNode, serve } from "./servers.ts";
 import { ADA, openClinic, withMethods } from "./visitor.ts";
 
 useReusedThreads();
@@ -75,6 +76,39 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     end.resolve(1);
     await shows(tab, "Cancelled 1 task");
     expect(tab.problems).toEqual([]);
+  });
+
+  describe("behind a proxy that alternates between two releases", () => {
+    test("a count is not continued by the other one, and begins again", async () => {
+      const { euros, cents, slowDown } = await openReleases();
+      const restore = slowDown();
+      const origin = await alternating([await inNode(euros.ops), await inNode(cents.ops)]);
+      const tab = await browser.open(`${origin}/ops/objects?class=Invoice&sum=price`);
+      await shows(tab, "This is not complete");
+      await tab.click(".notice a");
+      await shows(tab, "Another release of Invoice began this count");
+      expect(await tab.evaluate("document.body.innerText")).not.toContain("Total");
+      restore();
+      await tab.click("main .button");
+      await shows(tab, "Found 120 objects. Total of price: 600\n");
+      await tab.evaluate("location.reload()");
+      await shows(tab, "Found 120 objects. Total of price: 60,000\n");
+      expect(tab.problems).toEqual([expect.stringContaining("409")]);
+    });
+
+    test("the page of a long action leads on when it ends", async () => {
+      const { euros, cents } = await openReleases();
+      await cents.app.enqueue("sms", 1);
+      const end = Promise.withResolvers<number>();
+      const slow = withMethods(cents.app, { cancelTasks: () => end.promise }, { basePath: "/ops" });
+      const origin = await alternating([await inNode(euros.ops), await inNode(slow)]);
+      const tab = await browser.open(`${origin}/ops/cancel-tasks?queue=sms`);
+      await tab.click(".primary");
+      await shows(tab, "This process does not know the action");
+      end.resolve(1);
+      await shows(tab, "Cancelled 1 task");
+      expect(tab.problems).toEqual([]);
+    });
   });
 
   test("the overview refreshes itself, and says when it cannot", async () => {

@@ -104,7 +104,7 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
   });
 
   test("names a mistake, and what a result leaves out", async () => {
-    const { filter, send } = await openWith(name, [...range(3).map(invoice), { ...invoice(3), price: "n/a" }]);
+    const { objects, filter, send } = await openWith(name, [...range(3).map(invoice), { ...invoice(3), price: "n/a" }]);
     const refusals: [Record<string, string>, string][] = [
       [where("staus", "not", "paid"), '"staus". Did you mean "status"?'],
       [{ sum: "Cents" }, 'Did you mean "cents"?'],
@@ -122,7 +122,8 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
     expect((await filter(where("status", "not", "Paid"))).text).toContain('also has the value "paid"');
     expect((await filter({ sum: "price" })).text).toMatch(/3 objects have no price.*1 object has no number in price/s);
     expect((await send(`/ops/objects.csv?class=${name}&field0=staus&value0=paid`)).status).toBe(400);
-    expect((await send(`/ops/objects?class=${name}&counted=cut`)).status).toBe(400);
+    const cut = `/ops/objects?class=${name}&release=${objects.release()}&counted=cut`;
+    expect((await send(cut)).status).toBe(400);
   });
 
   test("stops when its time is up, and continues to the exact totals", async () => {

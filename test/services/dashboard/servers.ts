@@ -1,5 +1,11 @@
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
+import {
+  createServer,
+  request as forward,
+  type IncomingMessage,
+  type RequestListener,
+  type ServerResponse,
+} from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import formbody from "@fastify/formbody";
@@ -24,6 +30,17 @@ export async function serve(listener: RequestListener): Promise<string> {
 
 export function inNode(ops: Dashboard): Promise<string> {
   return serve((request, response) => ops.handle(request, response, ADA));
+}
+
+/** A proxy that passes each request to the next of these origins. */
+export function alternating(origins: readonly string[]): Promise<string> {
+  let requests = 0;
+  return serve((request, response) => {
+    const { url, method, headers } = request;
+    const upstream = forward(`${origins[requests++ % origins.length]}${url}`, { method, headers, agent: false });
+    upstream.on("response", (answer) => answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)));
+    request.pipe(upstream.on("error", () => response.destroy()));
+  });
 }
 
 export function inExpress(ops: Dashboard, ...parsers: unknown[]): Promise<string> {

@@ -76,6 +76,8 @@ test("the page tells of a migration that changes no field, and of one that fails
   const { page } = await openMigrating({ price: -1 });
   expect(page.status).toBe(200);
   expect(page.text).toMatch(/a negative price.*price\s+-1/s);
+  expect(page.text).not.toMatch(/Edit|Call a method/);
+  expect(page.text).toContain("Erase…");
 });
 
 test("lists and downloads have only migrated values, and store no migration", async () => {

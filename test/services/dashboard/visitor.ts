@@ -1,7 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import type { ObjectHandle } from "../../../src/index.ts";
-import { type Dashboard, type DashboardUser, dashboard } from "../../../src/services/dashboard/index.ts";
+import {
+  type Dashboard,
+  type DashboardOptions,
+  type DashboardUser,
+  dashboard,
+} from "../../../src/services/dashboard/index.ts";
 import { openInMemory } from "../../../src/tools/testing/index.ts";
 import { Patient } from "./fixtures/clinic.ts";
 
@@ -28,7 +33,8 @@ export interface Visited {
 export async function visit(send: Send, path: string, init?: RequestInit, isPatient = true): Promise<Visited> {
   const response = await send(path, { ...init, redirect: "manual" });
   const html = (await response.text()).replace(/<head>.*<\/head>/s, "");
-  const next = response.headers.get("Location") ?? (isPatient && html.includes("<progress>") && path);
+  const finished = path.includes("/progress?") ? response.headers.get("Refresh")?.replace("0; url=", "") : undefined;
+  const next = response.headers.get("Location") ?? finished ?? (isPatient && html.includes("<progress>") && path);
   if (next) {
     if (next === path) await sleep(100);
     return visit(send, next, undefined, isPatient);
@@ -76,8 +82,8 @@ export function senderOf(ops: Dashboard, user: DashboardUser = ADA): Send {
 }
 
 /** A dashboard of the app, with some of its methods replaced. */
-export function withMethods(app: ObjectHandle, methods: Partial<ObjectHandle>): Dashboard {
-  return dashboard(Object.setPrototypeOf(app, Object.setPrototypeOf(methods, Object.getPrototypeOf(app))));
+export function withMethods(app: ObjectHandle, methods: Partial<ObjectHandle>, options?: DashboardOptions): Dashboard {
+  return dashboard(Object.setPrototypeOf(app, Object.setPrototypeOf(methods, Object.getPrototypeOf(app))), options);
 }
 
 /** An app in memory with the patient 5, and its dashboard. `other` leads to one that shares only the app, like another process's. */

@@ -4,7 +4,7 @@ import { withTimeout } from "../../../base/time/with-timeout.ts";
 import { type Context, urlOf } from "../context.ts";
 import { readOnly } from "../http/access.ts";
 import { codeOf, statusOf } from "../http/errors.ts";
-import { pick, required } from "../http/params.ts";
+import { pick, required, type Target } from "../http/params.ts";
 import { buttons, card, carried, failure, link, note, postForm } from "../view/elements.ts";
 import { errorPage, heading, page, redirect } from "../view/layout.ts";
 import type { Action, Execution } from "./action.ts";
@@ -102,8 +102,12 @@ async function runLogged(context: Context, action: Action, execution: Execution)
   }
 }
 
-/** Waits for a run, and answers with its outcome. */
-export async function conclude(context: Context, run: StartedAction): Promise<Response> {
+/** Waits for a run, and answers with its outcome. @param leadOn makes the answer that leads to another page. */
+export async function conclude(
+  context: Context,
+  run: StartedAction,
+  leadOn: (context: Context, target: Target) => Response | Promise<Response> = redirect,
+): Promise<Response> {
   const back = buttons(link(context, run.back, "Back", "button"));
   try {
     const outcome = await run.outcome;
@@ -116,7 +120,7 @@ export async function conclude(context: Context, run: StartedAction): Promise<Re
         back,
       );
     const [name, query] = outcome.next ?? run.back;
-    return redirect(context, [name, { ...query, done: outcome.notice ?? run.name, count: outcome.count }]);
+    return leadOn(context, [name, { ...query, done: outcome.notice ?? run.name, count: outcome.count }]);
   } catch (error) {
     const advice = "The action may have taken effect, or a part of it. Sending the same form again is safe.";
     return errorPage(context, error, statusOf(error) === 503 && note(advice), back);

@@ -2,6 +2,7 @@ import type { IndexInfo } from "../../../index.ts";
 import type { Context } from "../context.ts";
 import { classOf } from "../data/app.ts";
 import { indexOf, rangeIn, scopeParams } from "../data/index-search.ts";
+import { fromStart, isOfOtherRelease } from "../data/lists/release.ts";
 import { pick } from "../http/params.ts";
 import {
   actionLink,
@@ -28,6 +29,7 @@ export async function classPage(context: Context): Promise<Response> {
   const names = app.classes().map(({ name }) => name);
   const info = classOf(app, params.get("class") ?? names[0] ?? "");
   const { name, indexes, methods } = info;
+  if (isOfOtherRelease(params, app.objects(name))) return otherReleasePage(context, name);
   const index = params.has("index") ? indexOf(info, params.get("index") ?? "") : undefined;
   const list = index ? undefined : await filteredList(context, info, () => listIds(context, name));
   return page(
@@ -55,6 +57,19 @@ export async function classPage(context: Context): Promise<Response> {
       : searchForm(context, ["object", { class: name, typed: 1 }], input("Id", "id", ""), "Open"),
     methods.length > 0 && context.canWrite && buttons(actionLink(context, ["call", { class: name }], "Call a method…")),
     index ? await loadCard("Objects", findByIndex(context, name, index)) : list?.content,
+  );
+}
+
+function otherReleasePage(context: Context, name: string): Promise<Response> {
+  return page(
+    context,
+    { title: name, section: "Objects", status: 409 },
+    heading(name),
+    warning(
+      `Another release of ${name} began this count or list. It cannot continue here, since it would mix the values of both.`,
+    ),
+    note("If a deploy is in progress, wait until only one release is running."),
+    buttons(link(context, ["objects", fromStart(context.params)], "Begin again", "button")),
   );
 }
 
@@ -102,7 +117,7 @@ async function findByIndex(context: Context, name: string, index: IndexInfo): Pr
   return [
     warnings.map(warning),
     rows.length === 0 ? note("No objects match.") : table(["Id", ...select], rows, "wide"),
-    nextLink(context, next),
+    nextLink(context, next, objects.release()),
     note(
       link(
         context,
@@ -113,7 +128,8 @@ async function findByIndex(context: Context, name: string, index: IndexInfo): Pr
   ];
 }
 
-function nextLink(context: Context, after: string | undefined): Content {
-  const query = { ...Object.fromEntries(context.params), after, counted: undefined, auto: undefined };
+/** @param release for a position that holds values; see data/lists/release.ts. */
+function nextLink(context: Context, after: string | undefined, release?: string): Content {
+  const query = { ...fromStart(context.params), after, release };
   return after && note(link(context, ["objects", query], "Next objects"));
 }

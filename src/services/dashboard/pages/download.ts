@@ -22,8 +22,8 @@ export async function download(context: Context): Promise<Response> {
   const objects = context.app.objects(info.name);
   const params = new URLSearchParams([...context.params].filter(([name]) => name !== "sum" && name !== "by"));
   const query = queryIn(params, (await scopeIn(params, objects, info)).scope);
-  if (query.paths.length > 0 && !context.params.has("checked")) {
-    // A mistake can have a page only before the download begins. The list's link needs no check, and its count may have read more.
+  if (query.paths.length > 0 && params.get("checked") !== objects.release()) {
+    // A mistake can have a page only before the download begins. This release's list has checked its link, and may have read more.
     const search = { objects, info, query, sample: await sampleOf(objects), since };
     const mistakes = mistakesOf(search, await summarize(search));
     if (mistakes.length > 0) throw new HttpError(400, mistakes.join("\n"));

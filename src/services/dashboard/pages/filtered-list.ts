@@ -10,6 +10,7 @@ import { decodeSummary, encodeSummary } from "../data/lists/continuation.ts";
 import { mistakesOf, warningsOf } from "../data/lists/doubts.ts";
 import { queryIn } from "../data/lists/query.ts";
 import { pathsIn, readerOf, sampleOf } from "../data/lists/read.ts";
+import { fromStart } from "../data/lists/release.ts";
 import { emptySummary, type Search, type Summary, summarize } from "../data/lists/summary.ts";
 import { HttpError, statusOf } from "../http/errors.ts";
 import type { Query, Target } from "../http/params.ts";
@@ -42,14 +43,11 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
     const summary = await summarize(search, counted === null ? undefined : decodeSummary(app, search, counted));
     const mistakes = summary.skip === undefined ? mistakesOf(search, summary) : [];
     if (mistakes.length > 0 && summary.next === undefined) throw new HttpError(400, mistakes.join("\n"));
-    const own = {
-      ...Object.fromEntries(params),
-      class: info.name,
-      counted: undefined,
-      auto: undefined,
-      done: undefined,
-    };
-    const targetOf = (state: Summary): Target => ["objects", { ...own, counted: encodeSummary(app, search, state) }];
+    const own = { ...fromStart(params), class: info.name };
+    const targetOf = (state: Summary): Target => [
+      "objects",
+      { ...own, release: objects.release(), counted: encodeSummary(app, search, state) },
+    ];
     const rest = summary.next && targetOf(summary);
     const onward: Target | undefined = rest && ["objects", { ...rest[1], auto: 1 }];
     const more = summary.more && targetOf(emptySummary(search.query, summary.index, summary.more));
@@ -80,13 +78,12 @@ export async function filteredList(context: Context, info: ClassInfo, allIds: ()
 function result(context: Context, search: Search, summary: Summary, own: Query, mistakes: readonly string[]): Content {
   if (summary.skip !== undefined)
     return note(link(context, ["objects", own], "Back to the count and the first objects"));
-  const { query } = search;
+  const { objects, query } = search;
   const csv = {
     ...own,
-    after: undefined,
     sum: undefined,
     by: undefined,
-    checked: mistakes.length === 0 ? 1 : undefined,
+    checked: mistakes.length === 0 ? objects.release() : undefined,
   };
   const doubts = mistakes.length > 0 ? mistakes : warningsOf(search, summary);
   return [

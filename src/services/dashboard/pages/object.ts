@@ -38,9 +38,15 @@ export async function objectPage(context: Context): Promise<Response> {
   const work = async (kind: WorkKind) =>
     workList(context, kind, address, await scanWork(context.app, kind, address, MAX_WORK));
   const pending = objects.pendingMigration(id, READ);
-  const [{ status, content }, migration, ...cards] = await Promise.all([
-    Promise.all([objects.fields(id, READ), pending.catch(() => undefined)]).then(
-      ([fields, found]) => ({ status: 200, content: fields && fieldTable(context, fields, found?.migrated ?? fields) }),
+  // An edit or a call loads the object first, so neither can work if that fails.
+  const loading = pending.then(
+    (found) => ({ canLoad: true, migrated: found?.migrated }),
+    () => ({ canLoad: false, migrated: {} }),
+  );
+  const [{ canLoad }, { status, content }, migration, ...cards] = await Promise.all([
+    loading,
+    Promise.all([objects.fields(id, READ), loading]).then(
+      ([fields, { migrated }]) => ({ status: 200, content: fields && fieldTable(context, fields, migrated ?? fields) }),
       (error: unknown) => ({ status: statusOf(error), content: failure(error) }),
     ),
     pending.then(
@@ -52,7 +58,7 @@ export async function objectPage(context: Context): Promise<Response> {
     loadCard("History", history(context)),
   ]);
   const actions = buttons(
-    info.methods.length > 0 && actionLink(context, ["call", address], "Call a method…"),
+    canLoad && info.methods.length > 0 && actionLink(context, ["call", address], "Call a method…"),
     actionLink(context, ["erase", address], "Erase…", "danger"),
   );
   return page(

@@ -7,6 +7,7 @@ import { TESTS } from "../data/lists/conditions.ts";
 import { add, formatDecimal, ZERO } from "../data/lists/decimal.ts";
 import { compare } from "../data/lists/keys.ts";
 import { type ListQuery, MAX_CONDITIONS, rowsIn } from "../data/lists/query.ts";
+import { fromStart } from "../data/lists/release.ts";
 import { keyOfGroup, type Summary } from "../data/lists/summary.ts";
 import { pick } from "../http/params.ts";
 import { buttons, type Content, carried, chip, input, link, note, table } from "./elements.ts";
@@ -34,7 +35,7 @@ export function filterForm(context: Context, info: ClassInfo, paths: readonly st
   const back = link(context, ["objects", { class: className, index: within, ...search }], `the list of ${within}`);
   const scope = within !== undefined && note(html`Only the objects in ${back}${describeSearch(info, params)}.`);
   const prefix = params.get("prefix");
-  const all = { ...Object.fromEntries(params), prefix: undefined, after: undefined, counted: undefined };
+  const all = { ...fromStart(params), prefix: undefined };
   const ids = prefix !== null && buttons(chip(context, ["objects", all], "id begins with", prefix));
   return html`${scope}${ids}<form method="get" action="${urlOf(context, ["objects"])}">${carried({ class: className, within, ...search, ...pick(params, ["prefix"]) })}${conditions}${totals}${suggestions}</form>`;
 }

@@ -3,7 +3,7 @@ import { html, raw } from "hono/html";
 import { type Context, urlOf } from "../context.ts";
 import { statusOf } from "../http/errors.ts";
 import type { Target } from "../http/params.ts";
-import { badge, type Content, failure, link, tabs } from "./elements.ts";
+import { badge, buttons, type Content, failure, link, tabs } from "./elements.ts";
 import { noticeIn } from "./notices.ts";
 import { REFRESH } from "./refresh.ts";
 import { STYLE } from "./style.ts";
@@ -62,6 +62,29 @@ export async function page(context: Context, options: PageOptions, ...content: C
   const refresh =
     refreshSeconds !== undefined &&
     html`${scriptOf(REFRESH)}<noscript><meta http-equiv="refresh" content="${refreshSeconds}"></noscript>`;
+  const body = html`<header>
+${link(context, [""], "flotilla", "brand")}
+${tabs(
+  context,
+  sections.map(([name, target]) => [name, target, name === section]),
+)}
+<small>${context.by} ${!context.canWrite && badge("read-only")}</small>
+</header>
+<main data-refresh="${refreshSeconds}">${noticeIn(context)}${content}</main>`;
+  const scripts = [refresh, returnsToForm && scriptOf(TO_FORM)];
+  const response = await documentOf(title, status, scripts, body);
+  if (continuesAt) response.headers.set("Refresh", `0; url=${continuesAt}`);
+  return response;
+}
+
+/** The answer to a request that is not authorized. It tells nothing of the app. @param base see `Context`. */
+export function refusalPage(base: string, error: unknown): Promise<Response> {
+  const back = buttons(html`<a href="${base}/" class="button">Back to the overview</a>`);
+  const title = "The request was refused";
+  return documentOf(title, statusOf(error), undefined, html`<main>${heading(title)}${failure(error)}${back}</main>`);
+}
+
+async function documentOf(title: string, status: number, scripts: Content, body: Content): Promise<Response> {
   const document = await html`<!doctype html>
 <html lang="en">
 <head>
@@ -71,25 +94,13 @@ export async function page(context: Context, options: PageOptions, ...content: C
 <title>${title} · flotilla</title>
 <link rel="icon" href="data:,">
 <style>${raw(STYLE)}</style>
-${refresh}${returnsToForm && scriptOf(TO_FORM)}
+${scripts}
 </head>
 <body>
-<header>
-${link(context, [""], "flotilla", "brand")}
-${tabs(
-  context,
-  sections.map(([name, target]) => [name, target, name === section]),
-)}
-<small>${context.by} ${!context.canWrite && badge("read-only")}</small>
-</header>
-<main data-refresh="${refreshSeconds}">${noticeIn(context)}${content}</main>
+${body}
 </body>
 </html>`;
-  const headers = {
-    "Content-Type": "text/html; charset=utf-8",
-    ...(continuesAt && { Refresh: `0; url=${continuesAt}` }),
-  };
-  return new Response(document.toString(), { status, headers });
+  return new Response(document.toString(), { status, headers: { "Content-Type": "text/html; charset=utf-8" } });
 }
 
 export function heading(title: Content, actions?: Content): Content {

@@ -3,7 +3,8 @@
  * date meanwhile. It leaves selected text and the keyboard's focus alone.
  *
  * It navigates when the answer is a refusal, a redirect or a page that is not the dashboard's, so that the user sees the
- * app's sign-in. It does not follow redirects itself: one to another origin would fail like a server that is down.
+ * app's sign-in. It does not follow redirects itself: one to another origin would fail like a server that is down. A page
+ * of the dashboard leads on with the header `Refresh`.
  */
 export const REFRESH = `
 const main = document.querySelector("main");
@@ -18,6 +19,11 @@ while (main.dataset.refresh) {
     const content = next.querySelector("main[data-refresh]");
     if ([401, 403].includes(response.status) || (response.status < 400 && !content)) {
       location.replace(address);
+      break;
+    }
+    const onward = response.headers.get("Refresh")?.match(/^0; url=(.*)/);
+    if (onward) {
+      location.replace(onward[1]);
       break;
     }
     const isSame = document.title === next.title && main.dataset.refresh === content.dataset.refresh;

@@ -3,9 +3,10 @@ import type { Description } from "../classes/description.ts";
 import { callBuiltin } from "../executor/stubs.ts";
 import { fieldsOf } from "../methods/plan-query.ts";
 import type { Served } from "../serving/serve.ts";
-import { parseWhole } from "../state/whole.ts";
+import { METHOD, parseDeclared } from "../state/declared.ts";
+import { parseWhole, type Whole } from "../state/whole.ts";
 
-/** An object as a call would find it: migrated, and with the fields that its class declares. */
+/** An object as a call would find it: migrated, and with the fields that its class declares or a method has added. */
 export interface LoadedObject {
   readonly version: number;
   readonly fields: Record<string, unknown>;
@@ -19,19 +20,30 @@ export interface LoadedObject {
  */
 export async function readLoaded(
   served: Served,
-  { version, constructed, classes }: Description,
+  description: Description,
   object: string,
   options: QueryOptions,
 ): Promise<LoadedObject | undefined> {
+  const { version, constructed, classes } = description;
   const read = (method: "fields" | "migrated") => callBuiltin<string | undefined>(served, method, object, options);
   const stored = await read("fields");
   if (stored === undefined) return undefined;
-  const { version: storedVersion, fields } = parseWhole(stored);
+  const whole = parseWhole(stored);
   // Unless the fields are fixed, only the object's own constructor can tell whether it lacks one.
-  const hasAll = constructed.isFixed && constructed.names.every((name) => Object.hasOwn(fields, name));
-  if (storedVersion === version && hasAll) return { version, fields: fieldsOf(stored, undefined, classes) };
-  const text = await read("migrated");
-  return text === undefined
-    ? undefined
-    : { version: parseWhole(text).version, fields: fieldsOf(text, undefined, classes) };
+  const hasAll = constructed.isFixed && constructed.names.every((name) => Object.hasOwn(whole.fields, name));
+  const text = whole.version === version && hasAll ? stored : await read("migrated");
+  if (text === undefined) return undefined;
+  const loaded = text === stored ? whole : parseWhole(text);
+  return { version: loaded.version, fields: fieldsOf(text, ownFieldsOf(loaded, description), classes) };
+}
+
+/** Leaves out the fields that only other releases declare. This one does not keep them current, and only some objects have them. */
+export function ownFieldsOf(whole: Whole, { version, constructed }: Description): string[] {
+  const declarers = parseDeclared(whole, (name) => Object.hasOwn(whole.fields, name));
+  const foreign = new Set<string>();
+  // Unless the fields are fixed, one of this version may come from this constructor, although its source does not name it.
+  for (const [field, by] of declarers) if (constructed.isFixed || by > version) foreign.add(field);
+  for (const [field, by] of declarers) if (by === METHOD) foreign.delete(field);
+  for (const field of [...constructed.names, ...constructed.conditional]) foreign.delete(field);
+  return Object.keys(whole.fields).filter((field) => !foreign.has(field));
 }

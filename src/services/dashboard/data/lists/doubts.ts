@@ -23,7 +23,10 @@ export function mistakesOf({ info, query, sample }: Search, { seen, read }: Summ
     const { kinds } = seen[place] as Seen;
     if (kinds.length === 0 && !indexed.includes(path)) {
       const similar = similarName(path, [...pathsIn(sample), ...indexed]);
-      const advice = similar === undefined ? "" : ` Did you mean ${JSON.stringify(similar)}?`;
+      const advice =
+        similar === undefined
+          ? " A field that only another release declares is left out."
+          : ` Did you mean ${JSON.stringify(similar)}?`;
       return [`No ${info.name} that was read has the field ${JSON.stringify(path)}.${advice}`];
     }
     const held = kinds.filter((kind) => kind !== "null");
