@@ -55,7 +55,7 @@ export async function objectMetrics(served: Served): Promise<Metric[]> {
     metric("flotilla_consumer_lag", "The events after the consumer's position.", lags),
     metric(
       "flotilla_class_unmigrated",
-      "1 while objects of the class may await their migration.",
+      "1 while objects of the class may await their migration, or a later release.",
       await unmigratedOf(served),
     ),
   ];
