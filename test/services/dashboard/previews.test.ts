@@ -17,11 +17,11 @@ async function openFailing(messages: readonly string[]) {
 }
 
 test.each(["Retry", "Cancel"])("the preview of %s lists the messages of a group, and leads to each", async (verb) => {
-  const { go } = await openFailing([503, 402, 503].map((status) => `The <i>provider has answered ${status}`));
+  const { go } = await openFailing([503, 402, 503].map((order) => `The <i>provider has no order ${order}`));
   const preview = await (await go("tasks?state=failed")).click(`${verb} these…`);
-  expect(preview.text).toMatch(/2 [^\n]*answered 503\n1 [^\n]*answered 402/);
+  expect(preview.text).toMatch(/2 [^\n]*no order 503\n1 [^\n]*no order 402/);
   expect(preview.html).not.toContain("<i>");
-  const list = await preview.click("PermanentError: The <i>provider has answered 402");
+  const list = await preview.click("PermanentError: The <i>provider has no order 402");
   expect((await (await list.click(`${verb} all…`)).submit(`${verb} 1 task`)).text).toMatch(/ed 1 task\./);
 });
 

@@ -85,14 +85,14 @@ test("the last count of an outage follows within a minute, and the next outage i
   const { lines, clock, failures, fail } = newFailureLog();
   const timers = () => process.getActiveResourcesInfo().filter((type) => type === "Timeout").length;
   const before = timers();
-  for (const text of ["status 500", "status 502", "status 503", "no route"]) fail(text);
+  for (const text of ["no order 1", "no order 2", "no order 3", "no route"]) fail(text);
   expect([lines.length, timers()]).toEqual([2, before]);
   clock.time += 60_000;
   failures.flushIfDue();
-  expect(lines[2]).toMatch(/^2 more failures of the same kind; the latest: status 503.*repeats: 2/s);
+  expect(lines[2]).toMatch(/^2 more failures of the same kind; the latest: no order 3.*repeats: 2/s);
   clock.time += 600_000;
-  fail("status 504");
-  expect(lines[3]).toMatch(/^status 504/);
+  fail("no order 4");
+  expect(lines[3]).toMatch(/^no order 4/);
 });
 
 test("errors that are all different are counted too, and do not hide the first one of another source", () => {
