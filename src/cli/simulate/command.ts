@@ -162,7 +162,7 @@ function formatReport(report: SimulationReport, wallSeconds: number, modules: Mo
     const { check, message, atMs } = result.violation ?? { check: "", message: "", atMs: 0 };
     lines.push(`seed ${seed}: ${check}, after ${formatSeconds(atMs, 3)}`, `  ${message}`, "");
     if (faults.length > 0) lines.push("the faults that lead to it:", ...faults.map((fault) => `  ${fault}`), "");
-    if (commands.length > 0) lines.push("the last commands before and after the deploy:", ...commands, "");
+    if (commands.length > 0) lines.push("the last commands:", ...commands, "");
     const part =
       steps?.length === trace.length ? "all steps" : `the last of ${steps?.length} steps (--trace <n> shows more)`;
     const title = steps ? `the machine fails without a cluster; ${part}:` : "the last events (--trace <n> shows more):";

@@ -1,7 +1,7 @@
 import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { MessageType } from "../../raft/message.ts";
 import type { Flight, Flow } from "./frame.ts";
-import { isHeartbeat } from "./moments.ts";
+import { isHeartbeat } from "./heartbeat.ts";
 import { isRefusal } from "./refusal.ts";
 
 /** The kind of each type of message. */

@@ -64,11 +64,11 @@ export interface ActiveFaults {
 }
 
 /**
- * A cluster event, with its error replaced by the error's message. A `note` is a remark about a run, and `broken`
- * reports a violation; both have a `text`.
+ * A cluster event, with its error replaced by the error's message. A `note` is a remark about a run, `broken`
+ * reports a violation, and `hang` the beginning or, with `isOver`, the end of a simulated hang. These have a `text`.
  */
 export interface PlainEvent {
-  readonly type: Exclude<ClusterEvent["type"], "trace" | "applied"> | "note" | "broken";
+  readonly type: Exclude<ClusterEvent["type"], "trace" | "applied"> | "note" | "broken" | "hang";
   readonly [field: string]: unknown;
 }
 
@@ -78,7 +78,7 @@ export type Moment = {
   readonly at: number;
   /** Empty: it concerns all peers. */
   readonly peer: PeerId;
-  /** The commands of an `apply` step, as text. Omitted when there are many. */
+  /** The commands of an `apply` step, as text, and in a simulation with their outcomes. Omitted when there are many. */
   readonly commands?: readonly string[];
 } & ({ readonly step: TraceStep } | { readonly event: PlainEvent });
 

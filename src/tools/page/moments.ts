@@ -3,6 +3,7 @@ import type { ClusterEvent } from "../../cluster/monitoring/cluster-event.ts";
 import type { AppliedEntry, TraceStep } from "../../cluster/monitoring/trace.ts";
 import type { PeerId } from "../../raft/message.ts";
 import type { Moment, PlainEvent } from "./frame.ts";
+import { isHeartbeat } from "./heartbeat.ts";
 
 /** Beyond this many moments, routine steps are dropped. With the option `trace: true`, a cluster reports every step. */
 const MAX_ROUTINE = 1_000;
@@ -55,14 +56,6 @@ export class Moments {
       .map(({ command }) => textOf(command));
     this.#moments.push({ at, peer, step, ...(commands.length > 0 ? { commands } : {}) });
   }
-}
-
-/** Whether a step sends or receives a heartbeat, or the reply to one. */
-export function isHeartbeat(step: TraceStep): boolean {
-  if (step.kind !== "send" && step.kind !== "receive") return false;
-  const { message } = step;
-  if (message.type === "AppendEntries") return message.lastIndex === message.prevLogIndex;
-  return message.type === "AppendEntriesReply" && message.success && message.matchIndex === message.prevLogIndex;
 }
 
 /** Replaces the event's error with its message. */

@@ -7,10 +7,12 @@ export interface Recording {
   /** What was run, such as `seed 93`. */
   readonly title: string;
   readonly peers: readonly PeerId[];
-  /** In chronological order, timed in milliseconds from the start of the run. The last one is shown first. */
+  /** In chronological order, timed in milliseconds from the start of the run. */
   readonly moments: readonly Moment[];
   /** What failed, in one sentence. Undefined if the run passed. */
   readonly problem: string | undefined;
+  /** The entry of the failing command, at which the page opens. Default: a failed run opens at its last moment. */
+  readonly entry?: number | undefined;
   /** The faults needed to reproduce the failure, one per line. Empty if unknown. */
   readonly faults: readonly string[];
   /** The command that reproduces the run. */

@@ -12,6 +12,7 @@ import { judge } from "../../../src/cli/demo/verdict.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage } from "../../../src/tools/page/index.ts";
 import { drawFailure } from "../../../src/tools/testing/simulator/draw-failure.ts";
+import type { SimulateOptions } from "../../../src/tools/testing/simulator/simulate.ts";
 import { PATIENT, strand } from "../../actors/fixtures/cluster.ts";
 import { useReusedThreads } from "../../built/thread.ts";
 import { reportOf } from "../testing/fixtures/report-of.ts";
@@ -306,24 +307,56 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     await tab.until(`document.querySelector("#status").textContent.includes("has stopped")`);
   });
 
-  test("shows a failure of the simulator from a file, beginning with what broke", async () => {
-    const machine = {
-      module: new URL("../testing/simulator/fixtures/tally.ts", import.meta.url),
-      options: { flaw: "clock" },
-    };
-    const options = { machine, seeds: [1, 40], forMs: 5_000, threads: 0, solo: false } as const;
+  test("draws a log that is all in a snapshot, and separates an entry from its command in text", async () => {
+    const { supervisor, tab } = await look({ peers: 1, trace: true });
+    await supervisor.propose({ op: "put", key: "k", value: 1 });
+    await tab.until(`/applies entry \\d+: \\{ op: 'put'/.test(document.querySelector("#moments").textContent)`);
+    await supervisor.peer("p1").snapshot();
+    await tab.until(`/snapshot at \\d/.test(document.querySelector(".peer").textContent)`);
+    const widthOf = (part: string) => tab.evaluate(`document.querySelector(".peer .${part}").width.baseVal.value`);
+    expect(await widthOf("snapshot")).toBe(await widthOf("trough"));
+  });
+
+  /** Opens the page of the first failure of a simulation. */
+  async function lookAtFailure(options: SimulateOptions) {
     const [failure] = (await reportOf(options)).failures;
     if (failure === undefined) throw new Error("the flaw was not found");
     const folder = await mkdtemp(join(tmpdir(), "flotilla-page-test-"));
     onTestFinished(() => rm(folder, { recursive: true }));
     const file = join(folder, "failure.html");
     await writeFile(file, await drawFailure(failure, options));
-
     const tab = await browser.open(pathToFileURL(file).href);
     const textOf = (id: string) => tab.evaluate<string>(`document.getElementById("${id}").textContent`);
+    return { failure, tab, textOf };
+  }
+
+  /** Simulates clusters of a counter, whose workload has these members too. */
+  function counterWith(members: string): SimulateOptions {
+    const source = `export default class { state = 0; apply({ tag }) { return ++this.state; } }
+      export const simulation = { command: () => ({ tag: "<img src=x>" }), ${members} };`;
+    const machine = `data:text/javascript,${encodeURIComponent(source)}`;
+    return { machine, seeds: [1, 1], forMs: 2_000, threads: 0, solo: false, shrink: false };
+  }
+
+  test("opens a cluster's failure at the failing command, and shows heartbeats on request", async () => {
+    const { failure, tab, textOf } = await lookAtFailure(counterWith("invariant: ({ state }) => state !== 5"));
     expect(await textOf("violation")).toContain(failure.result.violation?.message);
     expect(await textOf("command")).toBe(`flotilla simulate ${failure.replay}`);
+    const applies = `applies entry ${failure.result.violation?.entry}: { tag: '<img src=x>' } → 5`;
+    expect(await textOf("why")).toContain(applies);
+    expect(await textOf("moments")).not.toContain("heartbeat");
+    await tab.click("#heartbeats");
+    expect(await textOf("moments")).toContain("heartbeat");
+    expect(await textOf("why")).toContain(applies);
+    await tab.press("ArrowLeft");
+    expect(await textOf("why")).not.toContain(applies);
+    expect([await tab.evaluate("document.images.length"), tab.problems]).toEqual([0, []]);
+  });
+
+  test("opens at the end a failure that names no command, after the commands of each peer", async () => {
+    const { tab, textOf } = await lookAtFailure(counterWith("check: () => 'wrong'"));
     expect(await textOf("why")).toContain("This must never happen");
+    expect(await textOf("moments")).toMatch(/p\d+applies entry \d+: \{ tag: .* → \d/);
     await tab.press("ArrowLeft");
     expect(await textOf("why")).not.toContain("This must never happen");
     expect(tab.problems).toEqual([]);

@@ -2,6 +2,9 @@ import type { PeerStatus } from "../../../actors/shared/status-table.ts";
 import type { TraceStep } from "../../../cluster/monitoring/trace.ts";
 import type { Moment, PlainEvent } from "../frame.ts";
 
+/** A peer as the page shows it. Only a simulation reports a hang, which may overlap with a pause. */
+export type ShownPeer = PeerStatus & { readonly isHanging?: boolean };
+
 /** The status of a peer that has not started yet. */
 export function blankPeer(id: string): PeerStatus {
   return {
@@ -23,7 +26,7 @@ export function blankPeer(id: string): PeerStatus {
 }
 
 /** The status of a peer after a moment. */
-export function after(peer: PeerStatus, moment: Moment): PeerStatus {
+export function after(peer: ShownPeer, moment: Moment): ShownPeer {
   if (moment.peer !== peer.id) return peer;
   return "step" in moment ? afterStep(peer, moment.step) : afterEvent(peer, moment.event);
 }
@@ -71,7 +74,7 @@ function afterStep(peer: PeerStatus, step: TraceStep): PeerStatus {
   }
 }
 
-function afterEvent(peer: PeerStatus, event: PlainEvent): PeerStatus {
+function afterEvent(peer: ShownPeer, event: PlainEvent): ShownPeer {
   const without = { ...peer, role: "follower", leader: undefined } as const;
   switch (event.type) {
     case "up":
@@ -86,6 +89,8 @@ function afterEvent(peer: PeerStatus, event: PlainEvent): PeerStatus {
       return { ...without, state: event.type };
     case "paused":
       return { ...peer, state: "paused" };
+    case "hang":
+      return { ...peer, isHanging: event["isOver"] !== true };
     case "resumed":
       return { ...peer, state: "up" };
     default:

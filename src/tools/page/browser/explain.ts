@@ -420,6 +420,12 @@ function ofEvent(event: PlainEvent): Explanation {
         why: "The same commands must give the same results on every peer.",
         rule,
       };
+    case "hang":
+      return {
+        text: String(event["text"]),
+        why: "While a peer hangs, it does nothing, and messages to it are queued.",
+        rule: "",
+      };
     case "note":
       return { text: String(event["text"]), why: "The test did this to the cluster.", rule: "" };
     case "broken":

@@ -1,7 +1,7 @@
 import type { PeerStatus } from "../../../actors/shared/status-table.ts";
 import type { PeerDebugState } from "../../../cluster/monitoring/debug-state.ts";
 import type { Frame, LinkFrame, Moment } from "../frame.ts";
-import { after, blankPeer } from "./cluster-view.ts";
+import { after, blankPeer, type ShownPeer } from "./cluster-view.ts";
 import { type Explanation, explain } from "./explain.ts";
 import { cellOf, debugStatesOf } from "./log-cells.ts";
 import { type Ballot, type Tally, tallyOf } from "./votes.ts";
@@ -16,7 +16,7 @@ const MAX_VOTE_LOOK_BACK = 5_000;
 
 /** The cluster as the ring shows it. */
 export interface ClusterView {
-  readonly peers: readonly PeerStatus[];
+  readonly peers: readonly ShownPeer[];
   readonly links: readonly LinkFrame[];
   /** For each peer, a debug state whose terms are those of its log. Its timer and followers are current only in the present. */
   readonly debugStates: ReadonlyMap<string, PeerDebugState>;

@@ -1,8 +1,8 @@
-import type { PeerStatus } from "../../../actors/shared/status-table.ts";
 import type { PeerDebugState } from "../../../cluster/monitoring/debug-state.ts";
 import type { Flight, Flow, HoldView, LinkFrame } from "../frame.ts";
 import type { ManualFault } from "../manual-fault.ts";
 import { isRefusal } from "../refusal.ts";
+import type { ShownPeer } from "./cluster-view.ts";
 import { set, short, svg, write } from "./dom.ts";
 import { isLeftOf, type Layout, layoutOf, lineBetween, type Point } from "./geometry.ts";
 import type { ClusterView } from "./moments.ts";
@@ -71,8 +71,9 @@ export class Ring {
   /** @param broken the peers involved in a violation. */
   show({ peers, links, debugStates, repairing, tallies, moment }: ClusterView, broken: readonly string[] = []): void {
     this.#arrange(peers.map(({ id }) => id));
-    const first = Math.min(...peers.map(({ snapshotIndex }) => snapshotIndex));
     const last = Math.max(...peers.map(({ lastIndex }) => lastIndex));
+    // The bars span at least one entry, so that a log that is all in a snapshot is not drawn as empty.
+    const first = Math.min(Math.max(0, last - 1), ...peers.map(({ snapshotIndex }) => snapshotIndex));
     for (const peer of peers) {
       const marks = `${moment?.peer === peer.id ? " current" : ""}${broken.includes(peer.id) ? " broken" : ""}`;
       const target = moment === undefined ? debugStates.get(peer.id)?.transferTarget : undefined;
@@ -174,15 +175,17 @@ export class Ring {
     };
   }
 
-  #showPeer(peer: PeerStatus, first: number, last: number, marks: string, label: string): void {
+  #showPeer(peer: ShownPeer, first: number, last: number, marks: string, label: string): void {
     const drawn = this.#peers.get(peer.id);
     if (drawn === undefined || this.#layout === undefined) return;
-    const { id, state, role, currentTerm, votedFor, commitIndex, lastApplied, snapshotIndex, lastIndex } = peer;
-    const isUp = state === "up" || state === "paused";
+    const { id, role, currentTerm, votedFor, commitIndex, lastApplied, snapshotIndex, lastIndex } = peer;
+    const isUp = peer.state === "up" || peer.state === "paused";
+    const state = peer.isHanging ? "hanging" : peer.state;
     set(drawn.group, { class: `peer ${isUp ? role : "down"} ${state}${peer.isLearner ? " learner" : ""}${marks}` });
     write(drawn.role, label);
     write(drawn.term, `term ${currentTerm}, ${votedFor === undefined ? "no vote" : `voted ${votedFor}`}`);
-    write(drawn.log, `committed ${commitIndex.toLocaleString("en")}`);
+    const isCompacted = snapshotIndex > 0 && snapshotIndex === lastIndex;
+    write(drawn.log, `${isCompacted ? "snapshot at" : "committed"} ${commitIndex.toLocaleString("en")}`);
     const width = this.#layout.card.width - 20;
     const scale = width / Math.max(1, last - first);
     const ends = [snapshotIndex, lastApplied, commitIndex, lastIndex].map((index) =>
@@ -317,7 +320,8 @@ const STATES: Readonly<Record<string, string>> = {
 };
 
 /** The role label on a peer's card. @param target the peer to which it is transferring its leadership. */
-function labelOf({ state, role, isLearner }: PeerStatus, target: string | undefined): string {
+function labelOf({ state, role, isLearner, isHanging }: ShownPeer, target: string | undefined): string {
+  if (isHanging) return "‖ hangs";
   if (state !== "up") return STATES[state] ?? state;
   if (role === "leader") return target === undefined ? "★ leader" : `★ → ${target}`;
   return isLearner ? "learner" : role;

@@ -13,5 +13,6 @@ export function summary({ peers, repairing }: Pick<ClusterView, "peers" | "repai
   const leader = leaderOf(peers);
   const who = leader === undefined ? "No leader" : `${leader.id} leads in term ${leader.currentTerm}`;
   const repairs = repairing.map((id) => ` ${id} is being replaced.`).join("");
-  return `${who}; ${up.length} of ${peers.length} peers are up.${repairs}`;
+  const hangs = peers.map(({ id, isHanging }) => (isHanging ? ` ${id} hangs.` : "")).join("");
+  return `${who}; ${up.length} of ${peers.length} peers are up.${repairs}${hangs}`;
 }

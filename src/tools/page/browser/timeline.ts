@@ -1,4 +1,5 @@
 import type { Moment } from "../frame.ts";
+import { isHeartbeat } from "../heartbeat.ts";
 import { byId, html, set, write } from "./dom.ts";
 import type { Explanation } from "./explain.ts";
 import { MomentList } from "./moment-list.ts";
@@ -16,6 +17,7 @@ export class Timeline {
   readonly #list = new MomentList(byId("moments"), (moment) => this.#line(moment));
   readonly #position = byId<HTMLInputElement>("position");
   readonly #messages = byId<HTMLInputElement>("messages");
+  readonly #heartbeats = byId<HTMLInputElement>("heartbeats");
   #current: Moment | undefined;
   /** The moment that is marked in the list. */
   #marked: Moment | undefined;
@@ -31,7 +33,7 @@ export class Timeline {
     byId("stop").addEventListener("click", () => this.#toggle());
     byId("back").addEventListener("click", () => this.move(-1));
     byId("next").addEventListener("click", () => this.move(1));
-    this.#messages.addEventListener("change", () => this.show());
+    for (const box of [this.#messages, this.#heartbeats]) box.addEventListener("change", () => this.show());
     this.#position.addEventListener("input", () => this.go(this.#shown[Number(this.#position.value)]));
     byId("moments").addEventListener("click", (event) => {
       const line = (event.target as Element).closest("li");
@@ -79,11 +81,10 @@ export class Timeline {
     const { text, rule } = this.#explain(moment);
     const line = html("li");
     if ("event" in moment) line.className = moment.event.type === "broken" ? "event broken" : "event";
-    const [command] = commandsOf(moment);
     line.append(
       html("time", {}, this.#timeOf(moment.at)),
       html("b", {}, moment.peer),
-      html("span", {}, text, ...(command === undefined ? [] : [command])),
+      html("span", {}, text, ...commandsOf(moment.commands?.slice(0, 1))),
     );
     if (rule !== "flotilla" && rule !== "") line.append(html("i", {}, rule));
     return line;
@@ -100,7 +101,7 @@ export class Timeline {
     }
     const { text, why, rule } = this.#explain(moment);
     byId("why").replaceChildren(
-      html("p", {}, html("b", {}, moment.peer), ` ${text}`, ...commandsOf(moment)),
+      html("p", {}, html("b", {}, moment.peer), ` ${text}`, ...commandsOf(moment.commands)),
       html("p", {}, why, " ", html("i", {}, ...sourcesOf(rule))),
     );
   }
@@ -122,18 +123,27 @@ export class Timeline {
 
   #onKey(event: KeyboardEvent): void {
     const target = event.target as Element;
-    if (event.ctrlKey || event.altKey || event.metaKey || target.closest("input, select, pre") !== null) return;
+    if (
+      event.ctrlKey ||
+      event.altKey ||
+      event.metaKey ||
+      target.closest("input:not([type=checkbox]), select, pre") !== null
+    )
+      return;
     if (event.key === "ArrowLeft") this.move(-1);
     else if (event.key === "ArrowRight") this.move(1);
-    else if (event.key === " " && target.closest("button, summary") === null) this.#toggle();
+    else if (event.key === " " && target.closest("button, summary, input") === null) this.#toggle();
     else return;
     event.preventDefault();
   }
 
+  /** The current moment is never hidden, since the others are found by their distance from it. */
   get #shown(): readonly Moment[] {
     const withMessages = this.#messages.checked;
+    const withHeartbeats = this.#heartbeats.checked;
     return this.#history.moments.filter((moment) => {
-      if ("event" in moment) return true;
+      if ("event" in moment || moment === this.#current) return true;
+      if (!withHeartbeats && isHeartbeat(moment.step)) return false;
       const { kind } = moment.step;
       return kind !== "saved" && (withMessages || (kind !== "send" && kind !== "receive"));
     });
@@ -155,6 +165,7 @@ function sourcesOf(rule: string): (Node | string)[] {
   ];
 }
 
-function commandsOf({ commands = [] }: Moment): HTMLElement[] {
-  return commands.map((command) => html("code", {}, command));
+/** The separators are text, so that a copy has them too. */
+function commandsOf(commands: readonly string[] = []): (Node | string)[] {
+  return commands.flatMap((command, at) => [at === 0 ? ": " : ", ", html("code", {}, command)]);
 }

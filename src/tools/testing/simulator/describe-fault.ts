@@ -1,6 +1,6 @@
 import { counted, formatBytes, formatDuration, formatSeconds, ordinal } from "../../../base/quantities.ts";
 import type { CrashPoint, SaveKind } from "./crash-points.ts";
-import type { ChangeStep, Fault, FaultAction, Mishap, PlannedFault, Victim } from "./faults.ts";
+import type { ChangeStep, Fault, FaultAction, Mishap, PlannedFault } from "./faults.ts";
 import { MAX_WAIT_MS } from "./inflict.ts";
 import type { LinkNoise } from "./plan.ts";
 import { isCut } from "./shapes.ts";
@@ -10,12 +10,17 @@ import type { Taken } from "./stall.ts";
 
 /**
  * Describes a fault in one line: when it begins, what happens, to whom, and for how long.
- * @param leader what to call the peer that leads at that time.
+ * @param leader the position of the peer that leads at that time. Default: that is not known.
  */
-export function describeFault(fault: PlannedFault, leader = "the leader"): string {
-  const victims = "victims" in fault ? fault.victims : "victim" in fault ? [fault.victim] : [];
-  const names = namesOf(victims, leader);
-  return `at ${formatSeconds(fault.atMs, 3)}: ${whatHappens(fault, new Set(victims).size > 1 ? `each of ${names}` : names)}`;
+export function describeFault(fault: PlannedFault, leader?: number | "none"): string {
+  const when = `at ${formatSeconds(fault.atMs, 3)}`;
+  const planned = new Set("victims" in fault ? fault.victims : "victim" in fault ? [fault.victim] : []);
+  const hitsLeader = planned.has("leader") && leader !== "none";
+  const others = [...planned].filter((victim) => victim !== "leader").filter((peer) => !hitsLeader || peer !== leader);
+  const names = others.sort().map(nameOf);
+  if (hitsLeader) names.push(leader === undefined ? "the leader" : `the leader (${nameOf(leader)})`);
+  if (planned.size > 0 && names.length === 0) return `${when}: a fault for the leader is skipped, since no peer leads`;
+  return `${when}: ${whatHappens(fault, `${names.length > 1 ? "each of " : ""}${listOf(names)}`)}`;
 }
 
 /** Describes the noise on all links in one line, or in none if there is no noise. */
@@ -48,7 +53,7 @@ function whatHappens(fault: PlannedFault, who: string): string {
       return describeStrand(fault, who);
     case "usurp":
       return (
-        `the leader and ${namesOf([fault.rival])}, unless that is the leader, lose contact; after ${time(fault.afterMs)}, ` +
+        `the leader and ${nameOf(fault.rival)}, unless that is the leader, lose contact; after ${time(fault.afterMs)}, ` +
         `the other peers crash for ${time(fault.downMs)}, and the leader is cut off from all ${lasting} while clients query it`
       );
     case "clock":
@@ -140,13 +145,19 @@ function describeCut({ shape, order }: Fault<"cut">): string {
   const cuts = (from: number, to: number) => from !== to && isCut(shape, from, to, order.length);
   if (!order.some((_, from) => order.some((_, to) => cuts(from, to))))
     return "a partition cuts no link of so few peers";
-  const those = (isWanted: (at: number) => boolean) => namesOf(order.filter((_, at) => isWanted(at)).sort());
+  const those = (isWanted: (at: number) => boolean) =>
+    listOf(
+      order
+        .filter((_, at) => isWanted(at))
+        .sort()
+        .map(nameOf),
+    );
   const [first, near, far] = [
     those((at) => at === 0),
     those((at) => cuts(at, order.length - 1)),
     those((at) => cuts(0, at)),
   ];
-  const line = order.map((peer) => namesOf([peer])).join("-");
+  const line = order.map(nameOf).join("-");
   switch (shape) {
     case "halves":
     case "one":
@@ -205,9 +216,12 @@ function asked({ tryMs }: Extract<FaultAction, { readonly tryMs: number }>): str
   return `for up to ${time(tryMs)}, the leader is asked to`;
 }
 
+function nameOf(position: number): string {
+  return `p${position + 1}`;
+}
+
 /** Such as "p1, p3 and the leader". */
-function namesOf(victims: readonly Victim[], leader = "the leader"): string {
-  const names = [...new Set(victims)].map((victim) => (victim === "leader" ? leader : `p${victim + 1}`));
+function listOf(names: readonly string[]): string {
   return names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names.join();
 }
 

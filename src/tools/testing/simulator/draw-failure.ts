@@ -40,9 +40,13 @@ export async function drawFailure(
   const { drawPlan } = await import("./plan.ts");
   const { recordingHtml } = await import("../../page/recording.ts");
   const peers = Array.from({ length: steps ? 0 : drawPlan(seed, task.plan).peers }, (_, at) => `p${at + 1}`);
-  const problem = violation === undefined ? "nothing" : `${violation.check}: ${violation.message}`;
+  // The run may have ended before any peer has applied the failing command.
+  const last = violation?.entry === undefined ? undefined : failure.commands?.at(-1);
+  const culprit = last === undefined ? "" : `\nentry ${last.trim()}`;
+  const problem = violation === undefined ? "nothing" : `${violation.check}: ${violation.message}${culprit}`;
   const note = (at: number, type: "note" | "broken", text: string) => ({ at, peer: "", event: { type, text } });
   const notes = (steps ?? []).map((step) => note(step.atMs, "note", describeStep(step)));
   const moments = page?.moments ?? [...notes, note(notes.at(-1)?.at ?? 0, "broken", problem)];
-  return recordingHtml({ title: `seed ${seed}`, peers, moments, problem, faults, command }, page?.history ?? "");
+  const recording = { title: `seed ${seed}`, peers, moments, problem, entry: violation?.entry, faults, command };
+  return recordingHtml(recording, page?.history ?? "");
 }

@@ -5,7 +5,8 @@ import { HISTORY_ID } from "../../page/recording.ts";
 import type { Violation as Illegal } from "../linearizability/check.ts";
 import { type KeyValueInput, keyValueModel } from "../linearizability/key-value.ts";
 import { drawHistoryIn } from "../linearizability/picture.ts";
-import { isHeartbeat } from "./trace.ts";
+import { HANG_BEGINS, HANG_ENDS } from "./chronicle.ts";
+import { isQuiet } from "./trace.ts";
 import type { Watcher, World } from "./world.ts";
 
 /** The page shows all of this many last steps. A shrunk run has fewer. */
@@ -33,9 +34,11 @@ export class MomentWatcher implements Watcher {
     return [...earlier, ...earlier.slice(-1).map(({ at }) => ({ at, peer: "", event })), ...this.#moments.toArray()];
   }
 
-  step(peer: string, step: TraceStep): void {
-    if (isHeartbeat(step)) return;
-    this.#add({ at: step.at, peer, step });
+  step(peer: string, step: TraceStep, command?: string): void {
+    if (isQuiet(step)) return;
+    // A start is drawn as the end of any pause, so one that lasts is reported again.
+    if (step.kind === "start") this.#paused.delete(peer);
+    this.#add({ at: step.at, peer, step, ...(command !== undefined && { commands: [command] }) });
   }
 
   note(peer: string | undefined, at: number, text: string): void {
@@ -77,6 +80,8 @@ export class MomentWatcher implements Watcher {
 /** Converts a note of the simulation to an event. */
 function eventOf(text: string): PlainEvent {
   if (text.startsWith("** dies: ")) return { type: "crash", requested: false, error: text.slice("** dies: ".length) };
+  if (text.startsWith(HANG_BEGINS)) return { type: "hang", isOver: false, text: text.slice(3) };
+  if (text === HANG_ENDS) return { type: "hang", isOver: true, text: text.slice(3) };
   if (text.startsWith("!! ")) return { type: "broken", text: text.slice(3) };
   return { type: "note", text: text.replace(/^\*\* /, "") };
 }

@@ -34,8 +34,8 @@ export interface SimulationFailure {
    */
   readonly trace: readonly string[];
   /**
-   * The last `traceLines` commands before the deploy, the deploy, and as many after it, one per line. Present for a cluster
-   * with `from`. A solo run has these lines in `trace`.
+   * The last `traceLines` commands up to the failure with their results, one per line. After a deploy, also the deploy and
+   * as many before it. Present for a cluster of a user's state machine. A solo run has these lines in `trace`.
    */
   readonly commands?: readonly string[];
   /** All steps of this part, if it is a solo run. */

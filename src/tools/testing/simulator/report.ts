@@ -43,9 +43,15 @@ export class SimulationError extends Error {
   }
 }
 
-function describeFailure({ seed, result: { violation }, faults, trace, replay }: SimulationFailure): string {
+function describeFailure({
+  seed,
+  result: { violation },
+  faults,
+  commands = [],
+  trace,
+  replay,
+}: SimulationFailure): string {
   const headline = `seed ${seed}: ${violation?.check}: ${violation?.message}`;
-  return [headline, ...faults, ...trace, `to replay it, run flotilla simulate with your machine and ${replay}`].join(
-    "\n",
-  );
+  const advice = `to replay it, run flotilla simulate with your machine and ${replay}`;
+  return [headline, ...faults, ...commands, ...trace, advice].join("\n");
 }

@@ -44,8 +44,13 @@ export interface RunResult {
   readonly warnings?: readonly string[];
   /** The step in which the thread hung or exited, if it did. The hash is then empty, and the counts are 0. */
   readonly fatalStep?: number;
-  /** The first check that failed, with the virtual time in milliseconds; undefined if all passed. */
-  readonly violation: { readonly check: CheckName; readonly message: string; readonly atMs: number } | undefined;
+  /**
+   * The first check that failed, with the virtual time in milliseconds; undefined if all passed. In a cluster,
+   * `entry` is that of the failing command, or the last before a failing query, if the check knows it.
+   */
+  readonly violation:
+    | { readonly check: CheckName; readonly message: string; readonly atMs: number; readonly entry?: number }
+    | undefined;
 }
 
 /** What a run simulates: a state machine, a deploy of one, or the class of a replicated object. */
@@ -63,12 +68,13 @@ export async function runPlan(plan: Plan, simulated: Simulated, more: ScenarioOp
     if (plan.quiesce && !("object" in simulated)) checkSleep(world);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
-    const steps = scenario.steps?.();
-    const message = steps === undefined ? error.message : blameOldMachine(error.message, steps);
-    violation = { check: error.check, message, atMs: world.queue.now };
+    const { check, entry } = error;
+    const steps = scenario.steps?.().filter(({ index }) => index <= (entry ?? index));
+    const message = steps && scenario.deploys ? blameOldMachine(error.message, steps) : error.message;
+    violation = { check, message, atMs: world.queue.now, ...(entry !== undefined && { entry }) };
     if (steps !== undefined) more.onFailedSteps?.(steps);
-    more.watcher?.note(undefined, world.queue.now, `!! ${violation.message.replace(/:?\n.*/s, "")}`);
   }
+  world.chronicle?.end(world.queue.now, violation?.message.replace(/:?\n.*/s, ""));
   const warnings = warningsOfRun(simulated, [...world.checker.warnings, ...(scenario.warnings ?? [])]);
   return {
     seed: plan.seed,

@@ -9,6 +9,7 @@ import { checkHistory } from "./checks/linearizability.ts";
 import { Violation } from "./checks/violation.ts";
 import { checkReplica } from "./checks/workload-check.ts";
 import type { DeployCounts } from "./deploy/plan.ts";
+import { stepOfCommand } from "./deploy/steps.ts";
 import { Draw } from "./draw.ts";
 import type { Evidence } from "./evidence.ts";
 import type { LocalTimeWatch } from "./local-time.ts";
@@ -30,7 +31,7 @@ export interface Scenario {
   readonly commandsBeforeDeploy?: CallCounts | undefined;
   /** Those that the world's checker does not have. */
   readonly warnings?: readonly string[];
-  /** The committed commands of such a run, with the deploy between them once it has begun. */
+  /** The committed commands of a user's state machine, with the deploy between them once it has begun. */
   steps?(): SoloStep[];
   /** Like `World.run`. */
   run(until: number, isDone?: () => boolean): void | Promise<void>;
@@ -72,6 +73,7 @@ export function machineScenario(
   return {
     world,
     counts: world.clients.counts,
+    ...(workload && { steps: () => world.checker.commands.map(stepOfCommand) }),
     run(until, isDone) {
       if (more.localTime === undefined) world.run(until, isDone);
       else more.localTime.during(() => world.run(until, isDone));

@@ -14,6 +14,8 @@ import type { Checker } from "./checks/checker.ts";
 import { Contact } from "./checks/contact.ts";
 import type { DiskImage } from "./checks/disk-image.ts";
 import { PreVotes } from "./checks/pre-votes.ts";
+import type { LoggedCommand } from "./checks/replay.ts";
+import type { Chronicle } from "./chronicle.ts";
 import { type CrashPoint, Killed } from "./crash-points.ts";
 import type { Draw } from "./draw.ts";
 import type { EventQueue } from "./event-queue.ts";
@@ -55,6 +57,7 @@ export interface PeerOptions {
   /** The release that a start runs now. */
   readonly tenure: () => Tenure;
   readonly createRaft: RaftFactory | undefined;
+  readonly chronicle: Chronicle | undefined;
   readonly reports: Reports | undefined;
   readonly ambush: RareCrashes;
   /** The process of a peer that is up. */
@@ -138,9 +141,14 @@ export class SimPeer {
     return this.process !== undefined;
   }
 
+  /** The virtual time that the current loop iteration has reached. Unlike a reading of `clock`, this takes no time. */
+  get now(): number {
+    return this.#options.queue.now + this.#elapsed;
+  }
+
   /** Starts a process, unless one is running or all peers are stopped. An error during startup counts as a death. */
   start(): void {
-    const { plan, checker, createRaft, ambush, queue } = this.#options;
+    const { plan, checker, createRaft, ambush, chronicle } = this.#options;
     const { release, deployed, intake, isOver, isOwn, code } = this.#options.tenure();
     const { createMachine } = release;
     if (this.process !== undefined || isOver) return;
@@ -176,12 +184,14 @@ export class SimPeer {
       at("after opening");
       const refusal = deployed?.leftOut.get(this.id);
       if (refusal !== undefined) throw refusal;
-      const wall = () => this.clock.wallAt(queue.now + this.#elapsed);
+      const wall = () => this.clock.wallAt(this.now);
       const inner = createMachine();
       const who = `${this.id} (incarnation ${store.state.incarnation})`;
       const { large } = plan;
       const padding = large && storesState(inner) ? () => this.#padding(large) : undefined;
-      const watch = (instance: AnyStateMachine) => withCode(checker.watch(instance, who, { wall, padding }), code);
+      const onApplied = chronicle && ((command: LoggedCommand) => chronicle.applied(this.id, this.now, command));
+      const watch = (instance: AnyStateMachine) =>
+        withCode(checker.watch(instance, who, { wall, padding, onApplied }), code);
       const machine = watch(inner);
       const simulated = new SimStore(store, {
         at,
@@ -225,8 +235,8 @@ export class SimPeer {
             this.#elapsed += this.applyMs;
           },
           onDrain: (raft) => this.#watchForStall(raft),
-          send: (packet) => this.#options.send(packet, queue.now + this.#elapsed),
-          reply: (client, replies) => this.#options.reply(client, replies, queue.now + this.#elapsed),
+          send: (packet) => this.#options.send(packet, this.now),
+          reply: (client, replies) => this.#options.reply(client, replies, this.now),
         },
         armed,
       );
@@ -236,7 +246,7 @@ export class SimPeer {
       checker.observe(process);
       checker.rests(process);
       process.driver.addClient(0);
-      process.busyUntil = queue.now + this.#elapsed;
+      process.busyUntil = this.now;
       this.#elapsed = 0;
       this.wake(process, process.busyUntil);
     } catch (error) {
@@ -368,6 +378,7 @@ export class SimPeer {
 
   #iterate(process: Process): void {
     const { queue, onIteration } = this.#options;
+    const { lastApplied } = process;
     const wasSuspended = process.suspended !== undefined;
     this.#elapsed = ITERATION_MS;
     this.#isBusy = true;
@@ -377,7 +388,8 @@ export class SimPeer {
       if (error !== SUSPENDED) this.#onError(process, error);
       if (process.isDead) return;
     }
-    process.busyUntil = process.suspended ? Infinity : Math.max(queue.now + this.#elapsed, this.delayedUntil);
+    this.#traceOtherEntries(process, lastApplied);
+    process.busyUntil = process.suspended ? Infinity : Math.max(this.now, this.delayedUntil);
     if (process.suspended === undefined) onIteration(process);
     const { driver } = process;
     this.#isBusy = false;
@@ -385,6 +397,13 @@ export class SimPeer {
     // A resumed iteration has not drained the inbox.
     const hasWork = wasSuspended || process.suspended !== undefined || driver.isBusy;
     this.wake(process, hasWork ? queue.now : this.clock.worldTime(driver.wakeAt));
+  }
+
+  /** Traces the entries that were applied after `before` and after the last command, such as a leader's no-op. */
+  #traceOtherEntries({ machine, lastApplied: lastIndex }: Process, before: number): void {
+    const firstIndex = Math.max(before, machine.lastIndex) + 1;
+    if (firstIndex > lastIndex) return;
+    this.#options.chronicle?.step(this.id, { at: this.now, kind: "apply", firstIndex, lastIndex });
   }
 
   /** Makes a save under `diskFault` take effect, or fail, at its end. */
@@ -398,7 +417,7 @@ export class SimPeer {
   }
 
   #delay(ms: number): void {
-    this.delayedUntil = Math.max(this.delayedUntil, this.#options.queue.now + this.#elapsed) + ms;
+    this.delayedUntil = Math.max(this.delayedUntil, this.now) + ms;
   }
 
   /** Returns a function to call after the inbox is drained. It stalls the peer if a stall is armed for that input. */
@@ -408,8 +427,12 @@ export class SimPeer {
     const taken = watchLog(raft);
     return () => {
       const having = stalls.has("mail") ? "mail" : taken();
-      this.#elapsed += stalls.get(having) ?? 0;
+      const ms = stalls.get(having);
+      if (ms === undefined) return;
       stalls.delete(having);
+      // A process that has lost its disk no longer stands for the peer.
+      if (raft === this.process?.raft) this.#options.chronicle?.hangs(this.id, this.now, ms);
+      this.#elapsed += ms;
     };
   }
 

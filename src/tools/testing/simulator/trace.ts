@@ -19,9 +19,9 @@ export class Trace implements Watcher {
     this.#lines = new Denque([], { capacity: keptLines });
   }
 
-  step(peer: string, step: TraceStep): void {
-    const text = isHeartbeat(step) ? undefined : describe(step);
-    if (text !== undefined) this.#add(peer, step.at, text);
+  step(peer: string, step: TraceStep, command?: string): void {
+    const text = isQuiet(step) ? undefined : describe(step);
+    if (text !== undefined) this.#add(peer, step.at, command === undefined ? text : `${text}: ${command}`);
   }
 
   note(peer: string | undefined, at: number, text: string): void {
@@ -61,7 +61,7 @@ function describe(step: TraceStep): string | undefined {
 }
 
 /** Whether a step only sends or receives a heartbeat that carries nothing new. Traces and pages omit these. */
-export function isHeartbeat(step: TraceStep): boolean {
+export function isQuiet(step: TraceStep): boolean {
   return "message" in step && step.message.type === "AppendEntries" && step.message.isQuiet;
 }
 

@@ -35,8 +35,8 @@ export interface Workload<Command = unknown, Result = unknown, Machine = unknown
    */
   check?(machine: Machine & { query(query: unknown): unknown }): string | undefined;
   /**
-   * Like `check`, but must hold after every command, and sees that command's time. Solo runs call it each time, and
-   * clusters whenever they compare states. It fails by throwing, or by returning a description or false.
+   * Like `check`, but must hold after every command, and sees that command's time. A cluster calls it each time on
+   * one replica, and now and then on the others. It fails by throwing, or by returning a description or false.
    */
   invariant?(machine: Machine & { query(query: unknown): unknown }): unknown;
 }

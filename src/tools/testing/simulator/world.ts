@@ -13,6 +13,7 @@ import type { Violation as Illegal } from "../linearizability/check.ts";
 import type { KeyValueInput } from "../linearizability/key-value.ts";
 import { Checker } from "./checks/checker.ts";
 import { Leases } from "./checks/leases.ts";
+import { Chronicle, type RunListener } from "./chronicle.ts";
 import type { FaultEnvironment } from "./compound-faults.ts";
 import { describeFault, describePoint } from "./describe-fault.ts";
 import { Draw } from "./draw.ts";
@@ -32,12 +33,8 @@ import { type Death, SimPeer } from "./sim-peer.ts";
 import { TraceHash } from "./trace-hash.ts";
 import type { NextStep } from "./workload.ts";
 
-/** Receives a run's events as they happen. */
-export interface Watcher {
-  /** A step of a peer's algorithm. */
-  step(peer: string, step: TraceStep): void;
-  /** Any other event, such as a fault. `peer` is undefined if it concerns several peers. */
-  note(peer: string | undefined, at: number, text: string): void;
+/** Follows a run. */
+export interface Watcher extends RunListener {
   /** Called between any two events, to look at the faults that are in effect. It must change nothing. */
   observe?(world: World): void;
   /** The clients' history is not linearizable. */
@@ -85,6 +82,8 @@ export class World {
   readonly #operator: Operator;
   readonly #leases = new Leases();
   readonly hash = new TraceHash();
+  /** Undefined without a watcher. */
+  readonly chronicle: Chronicle | undefined;
   /** How often processes died, by crash point and role. */
   readonly deaths = new Map<string, number>();
   readonly #rareCrashes: RareCrashes;
@@ -114,7 +113,10 @@ export class World {
     this.history = new History(() => BigInt(Math.round(this.queue.now * 1e6)));
     const ids = supervision?.ids ?? Array.from({ length: plan.peers }, (_, at) => `p${at + 1}`);
     this.#positions = new Map(ids.map((id, position) => [id, position]));
+    const chronicle = watcher && new Chronicle(watcher);
+    this.chronicle = chronicle;
     const report = (violation: unknown) => {
+      if (this.#violation === undefined) chronicle?.fails(violation);
       this.#violation ??= violation;
     };
     // Without automatic snapshots the log has no bound.
@@ -141,7 +143,10 @@ export class World {
         ambush: this.#rareCrashes,
         processOf: (other) => this.peers.find((peer) => peer.id === other && !peer.isPaused)?.process,
         draw: new Draw(plan.seed, "peer", id),
-        createRaft: watcher === undefined ? createRaft : this.#watched(id, watcher, createRaft),
+        createRaft: chronicle
+          ? this.#watched((step) => chronicle.step(id, { ...step, at: peer.now }), createRaft)
+          : createRaft,
+        chronicle,
         reports: supervision?.reportsOf(id),
         send: supervision?.send ?? ((packet, at) => this.#send(position, packet, at)),
         reply: (client, replies, at) => this.#reply(client, replies, at),
@@ -165,8 +170,7 @@ export class World {
     for (const peer of this.peers) this.queue.add(this.#draw.between([0, 5]), () => peer.start());
     for (const fault of plan.faults)
       this.#addFaultEvent(fault.atMs, () => {
-        if (watcher !== undefined)
-          this.#note(undefined, describeFault(fault, `the leader (${this.leader?.id ?? "none now"})`));
+        chronicle?.note(undefined, this.queue.now, describeFault(fault, this.leader?.position ?? "none"));
         inflict({ ...this.#environment, operator: this.#operator }, fault);
       });
     this.clients.start();
@@ -182,15 +186,19 @@ export class World {
    * @throws Violation as soon as a check fails.
    */
   run(until: number, isDone?: () => boolean): void {
-    const { watcher } = this.#options;
-    watcher?.observe?.(this);
+    this.#observe();
     for (;;) {
       Pulse.current.step(this.queue.now);
       const more = this.queue.step(until);
-      watcher?.observe?.(this);
+      this.#observe();
       if (this.#violation !== undefined) throw this.#violation;
       if (!more || isDone?.()) return;
     }
+  }
+
+  #observe(): void {
+    this.chronicle?.advanceTo(this.queue.now);
+    this.#options.watcher?.observe?.(this);
   }
 
   /** The release that runs, or that ran until the peers were stopped. */
@@ -363,12 +371,8 @@ export class World {
     return found;
   }
 
-  /**
-   * Makes a factory whose instances report their steps to the watcher, with virtual times. They get a frozen clock,
-   * since reading a peer's clock advances it.
-   */
-  #watched(id: string, watcher: Watcher, create: RaftFactory = createTraced): RaftFactory {
-    const tell = (step: TraceStep) => watcher.step(id, { ...step, at: this.queue.now });
+  /** Makes a factory whose instances report their steps. They get a frozen clock, since reading a peer's clock advances it. */
+  #watched(tell: (step: TraceStep) => void, create: RaftFactory = createTraced): RaftFactory {
     return (options, stored, reader, clock) => {
       const now = clock.now();
       return create(options, stored, reader, { now: () => now }, tell);
@@ -472,6 +476,7 @@ export class World {
       for (const each of this.peers) each.isCold = true;
     }
     const cause = point === "disk" ? "on an error, such as a failed write" : describePoint(point);
+    this.chronicle?.dies(peer.id, this.queue.now);
     this.#note(peer, `** dies: ${cause}${peer.isGivenUp ? ", and is marked as failed" : ""}`);
     if (process !== undefined && this.plan.news) {
       const down = { kind: "down", peer: peer.id, incarnation: process.incarnation } as const;
@@ -538,6 +543,6 @@ export class World {
   }
 
   #note(peer: SimPeer | undefined, text: string): void {
-    this.#options.watcher?.note(peer?.id, this.queue.now, text);
+    this.chronicle?.note(peer?.id, this.queue.now, text);
   }
 }

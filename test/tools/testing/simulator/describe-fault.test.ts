@@ -34,6 +34,16 @@ it.each<[CutShape, RegExp]>([
   expect(text).toMatch(expected);
 });
 
+it.each([
+  [[3, 6, 4, "leader"], 4, "each of p4, p7 and the leader (p5) is paused for 100 ms"],
+  [[4, "leader"], 4, "the leader (p5) is paused for 100 ms"],
+  [[6, 3, "leader"], undefined, "each of p4, p7 and the leader is paused for 100 ms"],
+  [[3, "leader"], "none", "p4 is paused for 100 ms"],
+  [["leader"], "none", "a fault for the leader is skipped, since no peer leads"],
+] as const)("a fault of %j names each peer that it hits once, if the leader is %s", (victims, leader, expected) => {
+  expect(describeFault({ atMs: 0, kind: "pause", victims, forMs: 100 }, leader)).toBe(`at 0.000 s: ${expected}`);
+});
+
 it("the noise on the links is a fault too, if there is any", () => {
   const quiet = { delayMs: [1, 2], heldMs: [5, 80], loss: 0, duplicate: 0, hold: 0, ghost: 0 } as const;
   expect(describeNoise(quiet)).toEqual([]);

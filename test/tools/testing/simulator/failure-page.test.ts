@@ -35,6 +35,7 @@ async function drawn(faults: readonly PlannedFault[], watcher = new MomentWatche
   return (ms: number) => {
     const { links, peers } = history.viewAt(history.moments.findLast(({ at }) => at <= ms) as Moment);
     const states = peers.filter(({ state }) => state !== "up").map(({ id, state }) => `${id} ${state}`);
+    states.push(...peers.filter(({ isHanging }) => isHanging).map(({ id }) => `${id} hangs`));
     return [...links.map(({ from, to }) => `${from}>${to}`), ...states];
   };
 }
@@ -69,6 +70,43 @@ it("the page draws cuts and pauses while they last, also those within other faul
     ["p1>p2", "p1>p3"],
     [],
   ]);
+});
+
+it("a peer that hangs is drawn so, and its next steps come after the hang", async () => {
+  const watcher = new MomentWatcher();
+  const at = await drawn([{ atMs: 500, kind: "stall", victims: [1], having: "mail", forMs: 966 }], watcher);
+  const times = watcher.latest.map((moment) => moment.at);
+  expect(times).toEqual(times.toSorted((one, other) => one - other));
+  const own = watcher.latest.filter(({ peer }) => peer === "p2");
+  const place = own.findIndex((moment) => "event" in moment && moment.event.type === "hang");
+  const began = own[place]?.at ?? expect.unreachable();
+  expect(own[place + 1]).toMatchObject({ at: expect.closeTo(began + 966), event: { type: "hang", isOver: true } });
+  expect([began - 1, began + 1, began + 965, began + 967].map(at)).toEqual([[], ["p2 hangs"], ["p2 hangs"], []]);
+});
+
+it("a crash ends a hang, and no step of the dead process follows it", async () => {
+  const crash = { kind: "crash", point: "idle", role: undefined, skip: 0, lingerMs: 0, newsLateMs: 0 } as const;
+  const watcher = new MomentWatcher();
+  const at = await drawn(
+    [
+      { atMs: 200, kind: "stall", victims: [1], having: "mail", forMs: 1_200 },
+      { atMs: 1_000, ...crash, victims: [1], downMs: 800 },
+    ],
+    watcher,
+  );
+  expect([999, 1_001, 1_900].map(at)).toEqual([["p2 hangs"], ["p2 down"], []]);
+  expect(watcher.latest.filter((one) => one.peer === "p2" && one.at > 1_000 && one.at < 1_800)).toEqual([]);
+});
+
+it("the page draws every committed entry as applied in the end, and names the commands", async () => {
+  const watcher = new MomentWatcher();
+  await drawn([], watcher);
+  const history = new Moments(["p1", "p2", "p3"].map(blankPeer));
+  history.addMoments(watcher.latest);
+  const { peers } = history.viewAt(watcher.latest.at(-1) as Moment);
+  expect(peers.map(({ lastApplied }) => lastApplied)).toEqual(peers.map(({ commitIndex }) => commitIndex));
+  const applying = watcher.latest.filter(({ commands }) => /op: .* → /.test(commands?.[0] ?? ""));
+  expect(new Set(applying.map(({ peer }) => peer)).size).toBe(3);
 });
 
 it("a page that omits the early steps still knows what they have left behind", async () => {

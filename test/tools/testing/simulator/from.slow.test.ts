@@ -249,7 +249,7 @@ test("the command prints the commands around the deploy, and a command that fail
     "--page",
     `${from}.html`,
   ]);
-  expect(printed).toMatch(/before and after the deploy:\n.* command .*\n(.*\n)*.* deploy\n/);
+  expect(printed).toMatch(/the last commands:\n.* command .*\n(.*\n)*.* deploy\n/);
   expect(printed).toMatch(/deploys: \d+ started, \d+ refused at first/);
   const replay = /^ {2}flotilla simulate (.*)$/m.exec(printed)?.[1] ?? "";
   expect((await run(replay.split(" "))).split("\n\n")[0]).toBe(printed.split("\n\n")[0]);

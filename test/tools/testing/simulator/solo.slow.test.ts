@@ -65,6 +65,7 @@ it("a cluster checks the invariant too, and its replay plays no solo run", async
   const [failure = expect.unreachable()] = (await reportOf({ ...options, solo: false })).failures;
   expect(failure.result.violation).toMatchObject({ check: "invariant", message: expect.stringContaining("is false") });
   expect(failure.replay).toContain("--no-solo");
+  expect(failure.commands?.at(-1)).toMatch(new RegExp(`^ *${failure.result.violation?.entry}  at .* command .* → `));
   const again = await reportOf({ ...options, seeds: [failure.seed, failure.seed], reduction: failure.reduction });
   expect(again).toMatchObject({ soloCalls: 0, failures: [{ result: failure.result }] });
 });

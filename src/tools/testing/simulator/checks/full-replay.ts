@@ -2,10 +2,12 @@ import { RaftError } from "../../../../base/errors/errors.ts";
 import type { Replica } from "../../../../cluster/replica/replica.ts";
 import type { Entry } from "../../../../machine/clock/command-clock.ts";
 import { type Batch, EntryKind, EntryReader } from "../../../../raft/entry.ts";
+import type { Workload } from "../workload.ts";
 import { type FoundStore, StoredOrigin } from "./origin.ts";
 import { startWithoutStore } from "./replay.ts";
 import { type CheckedMachines, States, type WatchedMachine } from "./states.ts";
 import { Violation } from "./violation.ts";
+import { checkInvariant } from "./workload-check.ts";
 
 const NAME = "the full replay";
 /** The full replay decodes all commands. Machines that accept some of them as bytes must produce the same results. */
@@ -32,16 +34,23 @@ interface PendingDeploy {
   readonly lastTerm: number;
 }
 
+/** The instance of one release. */
+interface Reference {
+  readonly machine: WatchedMachine;
+  readonly replica: Replica;
+  readonly workload: Workload | undefined;
+}
+
 /**
  * Applies each entry as soon as it is committed, as the reference for all replicas. Each release has its own instance,
- * and its own comparisons.
+ * and its own comparisons. It never crashes and skips no command, so it is where the invariant is checked after each.
  */
 export class FullReplay {
   /** The comparisons of the latest release. */
   states: States;
   #machines: DeployedMachines;
   /** Undefined if the deployed machine has failed to start. */
-  #reference: { readonly machine: WatchedMachine; readonly replica: Replica } | undefined;
+  #reference: Reference | undefined;
   /** Why it has failed. That is no violation if the peers fail too, since the deploy is then refused. */
   #startError: RaftError | undefined;
   #pending: PendingDeploy | undefined;
@@ -56,7 +65,7 @@ export class FullReplay {
     this.#report = report;
     this.states = new States(machines, report);
     const machine = this.states.watch(machines.reference ?? machines.createMachine(), NAME, DECODING);
-    this.#reference = { machine, replica: startWithoutStore(NAME, machine).replica };
+    this.#reference = { machine, replica: startWithoutStore(NAME, machine).replica, workload: machines.workload };
   }
 
   /** The instance of the latest release. Undefined until that has taken over. */
@@ -86,7 +95,22 @@ export class FullReplay {
     const pending = this.#pending;
     pending?.origin.add(kept);
     if (pending !== undefined && batch.term > pending.lastTerm) this.#takeOver(pending, batch);
-    else this.#reference?.replica.apply(new EntryReader(batch, batch.firstIndex), batch.lastIndex, () => {});
+    else if (this.#reference !== undefined) this.#applyTo(this.#reference, batch);
+  }
+
+  /** The invariant runs between entries, when the writes of a durable machine's command are kept or taken back. */
+  #applyTo({ machine, replica, workload }: Reference, batch: Batch): void {
+    const entries = new EntryReader(batch, batch.firstIndex);
+    replica.apply(entries, batch.lastIndex, () => {
+      // The entry may have no command, or repeat one of its session.
+      if (machine.lastIndex !== entries.index) return;
+      try {
+        checkInvariant(workload, machine);
+      } catch (error) {
+        // It is not thrown, so that the committing peer goes on to apply the command, and the trace shows it.
+        this.#report(error instanceof Violation ? error.at(entries.index) : error);
+      }
+    });
   }
 
   /** Drops the entries up to one that the snapshots of all peers cover. */
@@ -119,7 +143,8 @@ export class FullReplay {
     this.#machines.onTakeover?.({ index, time });
     try {
       const machine = this.states.watch(this.#machines.createMachine(), NAME, DECODING);
-      this.#reference = { machine, replica: origin.startReplica(NAME, machine).replica };
+      const { replica } = origin.startReplica(NAME, machine);
+      this.#reference = { machine, replica, workload: this.#machines.workload };
       origin.index = index;
     } catch (error) {
       if (!(error instanceof RaftError && error.code.startsWith("ERR_MACHINE_"))) throw error;

@@ -65,11 +65,20 @@ export class Violation extends Error {
   override readonly name = "Violation";
   readonly check: CheckName;
   readonly rejected?: RejectedCall;
+  /** The entry of the command that has failed the check, or the last before such a query. Undefined if none is known. */
+  entry: number | undefined;
 
   constructor(check: CheckName, message: string, rejected?: RejectedCall) {
     super(message);
     this.check = check;
     if (rejected !== undefined) this.rejected = rejected;
+    this.entry = rejected?.entry;
+  }
+
+  /** Sets {@link entry}. */
+  at(entry: number): this {
+    this.entry = entry;
+    return this;
   }
 }
 

@@ -20,6 +20,7 @@ import type { Completion } from "../../history.ts";
 import { countCall } from "../call-counts.ts";
 import { Violation } from "../checks/violation.ts";
 import type { AnyCall, ObjectOutput } from "../object-workload.ts";
+import { describeOutcome, show } from "../solo/describe-step.ts";
 import type { Execution, TracedCall } from "./call-checks.ts";
 import type { SimChannel } from "./channel.ts";
 import { InstanceCheck } from "./instance-check.ts";
@@ -168,7 +169,14 @@ export class App {
       }
       output = { thrown };
     }
-    countCall(counts[isRead ? "queries" : "commands"], "thrown" in output ? headlineOf(output.thrown) : undefined);
+    const ending = "thrown" in output ? { threw: headlineOf(output.thrown) } : { output: output.result };
+    countCall(counts[isRead ? "queries" : "commands"], ending.threw);
+    const { chronicle, queue } = scheduler.world;
+    chronicle?.note(
+      undefined,
+      queue.now,
+      `app ${this.id}: ${name}(${args.map(show).join(", ")})${describeOutcome(ending)}`,
+    );
     this.#end(call, { outcome: "ok", output });
     return true;
   }

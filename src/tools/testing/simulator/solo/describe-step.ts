@@ -9,12 +9,21 @@ const MAX_VALUE_LENGTH = 400;
 export function describeStep(step: SoloStep): string {
   const date = new Date(step.time ?? BEGIN_MS + step.atMs).toISOString();
   const kind = step.byInvariant ? "the invariant's query" : step.kind;
-  const input = "input" in step ? ` ${show(step.input)}` : "";
-  const outcome = "output" in step ? ` → ${show(step.output)}` : step.threw ? ` threw ${cut(step.threw)}` : "";
-  return `${String(step.index).padStart(7)}  at ${date}  ${kind}${input}${outcome}`;
+  return `${String(step.index).padStart(7)}  at ${date}  ${kind}${"input" in step ? ` ${describeCall(step)}` : ""}`;
 }
 
-function show(value: unknown): string {
+/** A command or a query, with its outcome if it has one. */
+export function describeCall(step: Pick<SoloStep, "input" | "output" | "threw">): string {
+  return `${show(step.input)}${describeOutcome(step)}`;
+}
+
+/** What follows a call: " → 5", " threw Error: no", or nothing. */
+export function describeOutcome(step: Pick<SoloStep, "output" | "threw">): string {
+  return "output" in step ? ` → ${show(step.output)}` : step.threw ? ` threw ${cut(step.threw)}` : "";
+}
+
+/** A value in one line of limited length. */
+export function show(value: unknown): string {
   const limits = { depth: null, maxStringLength: 100, maxArrayLength: 20 };
   return cut(inspect(value, { ...limits, compact: true, breakLength: Number.POSITIVE_INFINITY }));
 }
