@@ -183,6 +183,15 @@ test("a solo run is shrunk to the commands before and after the deploy that its 
   expect(failure?.steps?.map(({ kind }) => kind)).toEqual(["command", "deploy", "command"]);
 });
 
+test("a cluster checks the new machine's invariant after each of its commands", async () => {
+  const members = `version = 1;
+    apply(...call) { this.applied = (this.applied ?? 0) + 1; return super.apply(...call); }`;
+  const machine = wallet(members, "invariant: ({ applied }) => applied !== 2,");
+  const [failure] = (await deploy(WALLET, machine, { ...CLUSTERS, shrink: false })).failures;
+  expect(failure?.result.violation?.check).toBe("invariant");
+  expect(failure?.commands?.at(-3)).toMatch(/deploy$/);
+});
+
 test("a cluster's failure is shrunk to an early deploy, shows its commands, and repeats", async () => {
   const options = { ...CLUSTERS, seeds: [1, 1], forMs: 20_000 } as const;
   const [failure] = (await deploy(WALLET, FEE_FOR_ALL, options)).failures;

@@ -70,16 +70,17 @@ it("compareResults: false accepts results that differ, but not states", async ()
   expect(failure?.replay).toContain("--no-compare-results");
 });
 
-it("the command line prints what differs first, and then a short trace", async () => {
+it("the command line prints what differs first, and then the last commands and a short trace", async () => {
   const write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
   try {
     const machine = "test/tools/testing/simulator/fixtures/tickets.ts";
     const args = `--no-solo --for 10s --threads 0 --trace 5 --machine ${machine}`;
     expect(await simulateSeeds(args.split(" "))).toBe(1);
-    const [what = "", , trace = ""] = write.mock.calls.join("").split("\n\n");
+    const [what = "", , commands = "", trace = ""] = write.mock.calls.join("").split("\n\n");
     expect(what).toMatch(
       /^seed \d+: equal \w+, .*\n {2}the (command|query) .*:\n.* returned .*\n.* returned .*\n {2}The cause is the snapshot/,
     );
+    expect(commands).toMatch(/^the last commands:(\n.* command .* → .*){5}$/);
     expect(trace.split("\n").filter((line) => /^\d+\.\d{4} /.test(line))).toHaveLength(5);
   } finally {
     write.mockRestore();
