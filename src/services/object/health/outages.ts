@@ -19,10 +19,10 @@ const WORK = { lead: 4, success: 1, other: 0 };
 const CALLS = { lead: 5, success: 4, other: 1 / 3 };
 
 /**
- * Retries are an outage too if they lead in the same way, and belong to at least `items` tasks or timers. If one task in ten always
- * fails, only half of all attempts do.
+ * Retries are an outage too if they lead in the same way. They count back to at least `faults` first failures, and so together with
+ * the successes of the same batch. If one task in ten always fails, only half of those attempts do.
  */
-const RETRIES = { lead: 30, success: 3, items: 8 };
+const RETRIES = { lead: 30, success: 3, faults: 8 };
 
 /** The recent calls of a method, or the recent attempts of a queue or of a class's timers, most of which have failed. */
 export interface Outage {
@@ -34,7 +34,7 @@ export interface Outage {
   readonly since: number;
   /** Whether several items have failed that are not among the failed work now: they are retrying, or have ended with `onFailure`. */
   readonly isWidespread: boolean;
-  /** Whether only its retries show it. Then it is over once no work waits. */
+  /** Whether only its retries show it. Then it is over once the only work left is scheduled for later. */
   readonly isOfRetries?: true;
 }
 
@@ -91,9 +91,8 @@ function outageIn(minutes: readonly Minute[], method: string | undefined, now: n
     const isEarly = rule === CALLS && !isSample && earlier !== undefined && earlier.at >= now - RECENT_MS;
     const lead = faults - rule.success * successes - rule.other * (failed - faults);
     if (!isEarly && lead >= (earlier === undefined && successes === 0 ? FEW : rule.lead)) {
-      const isWidespread = (items & (items - 1)) !== 0;
       return lasts(minutes.slice(0, index + 1), now)
-        ? { method, attempts, failed, since: minute.at, isWidespread }
+        ? { method, attempts, failed, since: minute.at, isWidespread: hasSeveral(items) }
         : undefined;
     }
     if (isSample || successes - faults >= FEW) break;
@@ -104,16 +103,23 @@ function outageIn(minutes: readonly Minute[], method: string | undefined, now: n
 /** The outage of a source whose work keeps failing, although first failures no longer outnumber its successes. */
 function retriesIn(minutes: readonly Minute[], now: number): Outage | undefined {
   let sum: Minute = { at: now, attempts: 0, failed: 0, faults: 0, items: 0 };
-  for (const minute of minutes.filter(({ at }) => at >= now - RECENT_MS)) {
+  for (const [index, minute] of minutes.entries()) {
     sum = add(sum, minute);
-    const { attempts, failed, items } = sum;
+    const { attempts, failed, faults, items } = sum;
     const successes = attempts - failed;
-    const distinct = items.toString(2).replaceAll("0", "").length;
-    if (failed - RETRIES.success * successes >= RETRIES.lead && distinct >= RETRIES.items)
-      return { method: undefined, attempts, failed, since: minute.at, isWidespread: true, isOfRetries: true };
+    if (failed - RETRIES.success * successes >= RETRIES.lead && faults >= RETRIES.faults && hasSeveral(items)) {
+      return lasts(minutes.slice(0, index + 1), now)
+        ? { method: undefined, attempts, failed, since: minute.at, isWidespread: true, isOfRetries: true }
+        : undefined;
+    }
     if (successes - failed >= FEW) break;
   }
   return undefined;
+}
+
+/** @param items has a bit for each task or timer. */
+function hasSeveral(items: number): boolean {
+  return (items & (items - 1)) !== 0;
 }
 
 /** Whether the latest fault is recent, or no older than two of the usual gaps, so that the warning of a quiet source is steady. */

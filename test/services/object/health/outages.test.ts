@@ -87,7 +87,7 @@ test.each(["task", "timer"])(
   },
 );
 
-test("a queue whose retries keep failing stays an outage beside some successes, until none waits", async () => {
+test("a queue whose retries keep failing stays an outage beside some successes, until none is retrying", async () => {
   let isDown = true;
   await using shop = await openShop((isBad) => new Order().ship(isBad && isDown));
   const { app, isFailingAfter } = shop;
@@ -100,6 +100,23 @@ test("a queue whose retries keep failing stays an outage beside some successes, 
   isDown = false;
   await app.retryTasks({ state: "retrying" });
   expect(await isFailingAfter(1)).toBe(false);
+});
+
+test("an outage ends once its tasks have succeeded, although others are scheduled", async () => {
+  let isDown = true;
+  await using shop = await openShop(() => new Order().ship(isDown));
+  await shop.app.enqueue("charge", false, { in: 86_400_000 });
+  await Promise.all(numbers(60).map((at) => shop.app.Order.get(`${at}`).place("task", true)));
+  expect(await shop.isFailingAfter(35_000)).toBe(true);
+  isDown = false;
+  await shop.app.retryTasks({ state: "retrying" });
+  expect(await shop.isFailingAfter(1)).toBe(false);
+});
+
+test("the retries of a few bad tasks are no outage, also after the rest of their batch is done", async () => {
+  await using shop = await openShop((isBad) => new Order().ship(isBad));
+  await Promise.all(numbers(200).map((at) => shop.app.Order.get(`${at}`).place("task", at % 10 === 9)));
+  for (const _ of numbers(10)) expect(await shop.isFailingAfter(30_000)).toBe(false);
 });
 
 test("a result that cannot be stored leaves a failed task, which is reported", async () => {
