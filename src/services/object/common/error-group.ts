@@ -7,12 +7,12 @@ const GROUP_LENGTH = 200;
 const QUOTED_PATH = /(?<=['"])(?:[A-Z]:)?[\\/][^'"]+(?=['"])/g;
 /** A chunk that begins with a slash, has two, or ends with a file's extension after one. "text/html" is none. */
 const PATH = /^[.~]*[\\/].|[\\/].*[\\/]|[\\/][^\\/]*\.[a-z]\w*[.:]?$/i;
-const DURATION = /\b\d[\d.]{0,20} (?:ms|s|(?:millisecond|second|sec|minute|min|hour|day)s?)\b/g;
+const DURATION = /\b\d[\d.]{0,20} (?:ms|s|(?:millisecond|second|sec|minute|min|hour|day)s?)\b/gi;
 
 /** Only the word before a number tells a status code from an id or an amount. */
 const STATUS = new RegExp(
-  String.raw`((?:(?<=(?:status|code)[ :="'([]{1,4})\d{1,3}` +
-    String.raw`|(?<=(?:http(?:/[\d.*]{1,3})?|error|exception|failed|response|returned|answered|received|\bgot|\bwith)[ :="'([]{1,4})[45]\d\d` +
+  String.raw`((?:(?<=(?:status|(?:status|error|response|exit|with)[ _]?code)[ :="'([]{1,4})\d{1,3}` +
+    String.raw`|(?<=(?:http(?:/[\d.*]{1,3})?|\bcode|error|exception|failed|response|responded|returned|answered|received|status was|\bgot|\bwith)[ :="'([]{1,4})[45]\d\d` +
     String.raw`)(?![\w@]|[.,:-]\d))`,
   "i",
 );

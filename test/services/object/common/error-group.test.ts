@@ -41,6 +41,8 @@ const KINDS: [group: string, ...messages: string[]][] = [
     "Error: the token expired at 2027-01-01T10:00:00.000Z",
     "Error: the token expired at 2026-12-24 10:15",
   ],
+  ["Error: unknown coupon code *", "Error: unknown coupon code 17", "Error: unknown coupon code 123"],
+  ["Error: unknown barcode *", "Error: unknown barcode 17", "Error: unknown barcode 404"],
   // Addresses
   ["Error: mailbox is full: *", "Error: mailbox is full: user1@example.com", "Error: mailbox is full: ada@example.org"],
   ["Error: connect ECONNREFUSED *", "Error: connect ECONNREFUSED 10.0.0.7:5432", "Error: connect ECONNREFUSED ::1:443"],
@@ -81,6 +83,8 @@ const KINDS: [group: string, ...messages: string[]][] = [
   ["Error: the webhook responded with 410.", "Error: the webhook responded with 410."],
   ["Error: ffmpeg exited with code 137", "Error: ffmpeg exited with code 137"],
   ["Error: ffmpeg exited with code 1", "Error: ffmpeg exited with code 1"],
+  ["Error: the webhook responded 503", "Error: the webhook responded 503"],
+  ["Error: its status was 400", "Error: its status was 400"],
   // Paths
   [
     "Error: ENOENT: no such file or directory, open '*'",
@@ -113,7 +117,7 @@ const KINDS: [group: string, ...messages: string[]][] = [
   [
     "RateLimitError: 429 try again in *",
     "RateLimitError: 429 try again in 1 minute",
-    "RateLimitError: 429 try again in 20 seconds",
+    "RateLimitError: 429 try again in 20 Seconds",
   ],
   [
     "Error: * passed without a heartbeat",
