@@ -1,11 +1,12 @@
 import { Hono } from "hono";
+import { messageOf } from "../../base/errors/thrown.ts";
 import { ACTIONS } from "./actions/all.ts";
 import { begin, perform, review } from "./actions/flow.ts";
 import type { Context, Shared } from "./context.ts";
 import { TASKS, TIMERS } from "./data/work.ts";
 import { authorize } from "./http/access.ts";
-import { HttpError } from "./http/errors.ts";
-import type { Respond } from "./http/incoming.ts";
+import { HttpError, statusOf } from "./http/errors.ts";
+import type { Incoming, Respond } from "./http/incoming.ts";
 import { parseParams } from "./http/params.ts";
 import { activityPage } from "./pages/activity.ts";
 import { classPage } from "./pages/class.ts";
@@ -48,8 +49,14 @@ export function responderOf(shared: Shared): Respond {
     return router.fetch(new Request(`http://localhost${path}`, { method }), context);
   };
   return async (incoming, user) => {
-    const response = await route(incoming, user).catch((error: unknown) => refusalPage(incoming.base, error));
+    const response = await route(incoming, user).catch((error: unknown) => refusalOf(incoming, error));
     for (const [name, value] of Object.entries(HEADERS)) response.headers.set(name, value);
     return response;
   };
+}
+
+/** A browser's form gets a page with a way back. Any other request gets text, which a monitor or a script can print. */
+function refusalOf({ method, header, base }: Incoming, error: unknown): Response | Promise<Response> {
+  const isForm = method === "POST" && header("accept")?.includes("text/html");
+  return isForm ? refusalPage(base, error) : new Response(messageOf(error), { status: statusOf(error) });
 }

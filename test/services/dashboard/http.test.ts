@@ -6,6 +6,7 @@ import { express, inExpress, inFastify, inNode, serve } from "./servers.ts";
 import { ADA, openClinic, senderOf, visit } from "./visitor.ts";
 
 const EDIT = "/ops/edit?class=Patient&id=5&field=phone";
+const BROWSER = { Accept: "text/html,*/*;q=0.8" };
 const PAUSE = "/ops/pause?queue=sms&once=1";
 const over = (origin: string) => (path: string, init?: RequestInit) => fetch(origin + path, init);
 
@@ -98,12 +99,18 @@ test("it needs a user with a name, and canWrite must be true", async () => {
   expect(page.text).not.toMatch(/Edit|Erase|Call/);
 });
 
+test("a monitor without a user gets text", async () => {
+  const { ops } = await openClinic();
+  const refusal = await senderOf(ops, { name: "" })("/ops/health.json", { headers: BROWSER });
+  expect([refusal.status, await refusal.text()]).toEqual([401, expect.stringMatching(/^Sign in first/)]);
+});
+
 test.each([
   [{ name: "ada" }, 403, "read-only access"],
   [{ name: "" }, 401, "Sign in first"],
 ])("a form that %j sends gets a page with a way back", async (user, status, reason) => {
-  const { ops, send } = await openClinic();
-  const page = await (await visit(send, PAUSE)).submit("Pause", {}, senderOf(ops, user));
+  const { ops } = await openClinic();
+  const page = await visit(senderOf(ops, user), PAUSE, { method: "POST", headers: BROWSER });
   expect(page).toMatchObject({ status, text: expect.stringContaining(reason) });
   expect((await page.click("Back to the overview")).path).toBe("/ops/");
 });
@@ -131,10 +138,11 @@ test.each<Record<string, string>>([
 ])("behind a proxy that sends %j, the refusal names the port, and its advice works", async (forwarded) => {
   const { app, send } = await openClinic();
   const headers = { Origin: "http://ops.test:8080", ...forwarded };
-  const refusal = await visit(send, PAUSE, { method: "POST", headers });
+  const refusal = await send(PAUSE, { method: "POST", headers });
   expect(refusal.status).toBe(403);
-  expect(refusal.text).toMatch(/from "http:\/\/ops.test:8080" to "ops.test".* with its port/);
-  const markup = await visit(send, PAUSE, { method: "POST", headers: { ...headers, Origin: "<i>" } });
+  expect(refusal.headers.get("Content-Type")).toMatch(/^text\/plain/);
+  expect(await refusal.text()).toMatch(/from "http:\/\/ops.test:8080" to "ops.test".* with its port/);
+  const markup = await visit(send, PAUSE, { method: "POST", headers: { ...headers, ...BROWSER, Origin: "<i>" } });
   expect(markup.text).toContain('from "<i>"');
   expect(markup.html).not.toContain("<i>");
   expect(await app.queues()).toEqual([]);

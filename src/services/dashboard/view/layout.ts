@@ -77,7 +77,7 @@ ${tabs(
   return response;
 }
 
-/** The answer to a request that is not authorized. It tells nothing of the app. @param base see `Context`. */
+/** The answer to a form that is not authorized. It tells nothing of the app. @param base see `Context`. */
 export function refusalPage(base: string, error: unknown): Promise<Response> {
   const back = buttons(html`<a href="${base}/" class="button">Back to the overview</a>`);
   const title = "The request was refused";
