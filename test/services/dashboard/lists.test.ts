@@ -17,12 +17,22 @@ type Row = Record<string, unknown>;
 const range = (count: number) => Array.from({ length: count }, (_, at) => at);
 const idOf = (at: number) => `i${String(at).padStart(5, "0")}`;
 
+/** The store counts only fields that the class declares. */
+class Declared extends Invoice {
+  status = "";
+  branch = "";
+  cents: number | undefined = 0;
+}
+
 /** An app in which the class has these objects. The pages' clock stands still, but for `stepMs` for each 1,000 objects read. */
-async function openWith(name: "Invoice" | "Plain", rows: readonly Row[], stepMs = 0) {
+async function openWith(name: "Invoice" | "Plain" | "Declared", rows: readonly Row[], stepMs = 0) {
   const logged: Row[] = [];
   const log = (message: string, fields?: object) =>
     void (message.startsWith("dashboard") && logged.push({ message, ...fields }));
-  const app = await openInMemory({ Invoice, Plain }, { logger: { debug: log, info: log, warn: log, error: log } });
+  const app = await openInMemory(
+    { Invoice, Plain, Declared },
+    { logger: { debug: log, info: log, warn: log, error: log } },
+  );
   onTestFinished(() => app.stop());
   await Promise.all(rows.map((row, at) => app[name].get(idOf(at)).set(row)));
   let now = performance.now();
@@ -156,7 +166,7 @@ describe.each(["Invoice", "Plain"] as const)("the list of %s", (name) => {
 
 test("an index spares the reading of objects, and its search leads to the filter", async () => {
   const rows = range(3_300).map((at) => ({ ...invoice(at), cents: at === 3_297 ? undefined : 0.1 }));
-  const { filter, objects, send } = await openWith("Invoice", rows);
+  const { filter, objects, send } = await openWith("Declared", rows);
   const [fields, find] = [vi.spyOn(objects, "loaded"), vi.spyOn(objects, "findStep")];
   const paid = { ...where("status", "is", "paid"), sum: "cents" };
   expect((await filter(paid)).text).toMatch(
@@ -165,7 +175,7 @@ test("an index spares the reading of objects, and its search leads to the filter
   expect((await filter({ ...paid, by: "branch" })).text).toMatch(/north 550 55\s+south 550 54.9\s/);
   expect(fields.mock.calls.length).toBeLessThan(500);
   expect(find.mock.calls.filter(([, options]) => options?.after !== undefined)).toEqual([]);
-  const found = await visit(send, "/ops/objects?class=Invoice&index=byStatus&key0=paid&key1=north");
+  const found = await visit(send, "/ops/objects?class=Declared&index=byStatus&key0=paid&key1=north");
   expect((await found.click("Count, total or download")).text).toContain("Found 550 objects");
 });
 

@@ -47,6 +47,23 @@ test.each([WithTax, WithComputedTax])("the old release neither lists nor totals 
   expect((await cents.go("/ops/objects.csv?class=Invoice")).html).toMatch(/^id,branch,price,tax,note\n0,north,5,2,\n/);
 });
 
+test("a field that a method assigns has one total with and without an index, although the next release declares it", async () => {
+  class Assigning extends InEuros {
+    declare tax: number;
+    override set(): void {
+      this.tax = 5;
+    }
+  }
+  const { cluster, cents } = await openReleases(WithTax);
+  await cents.app.Invoice.migrateAll();
+  const more = Array.from({ length: 1_000 }, (_, at) => `more ${at}`);
+  await Promise.all(more.map((id) => cents.app.Invoice.get(id).set({ price: 1 })));
+  const { app, go } = await openRelease(cluster, Assigning);
+  for (const id of ["0", "1", "2"]) await app.Invoice.get(id).set({});
+  for (const filter of ["", "&field0=branch&test0=is&value0=north"])
+    expect((await go(`/ops/objects?class=Invoice&sum=tax${filter}`)).text).toMatch(/Total of tax: 15\D/);
+});
+
 test("a release that cannot load migrated objects says so, although they have all its fields", async () => {
   const { euros, cents } = await openReleases();
   expect((await euros.go("/ops/")).text).toContain("Everything is working");

@@ -51,9 +51,13 @@ class Priced extends Invoice {
 }
 
 /** The same rows with and without indexes. The pages' clock stands still. */
-async function openWith(rows: readonly Row[], names: readonly ("Invoice" | "Plain")[] = ["Invoice", "Plain"]) {
+async function openWith(
+  rows: readonly Row[],
+  names: readonly ("Invoice" | "Plain")[] = ["Invoice", "Plain"],
+  Indexed = Priced,
+) {
   const cluster = new MemoryCluster();
-  const app = await cluster.openMany({ Invoice: Priced, Plain });
+  const app = await cluster.openMany({ Invoice: Indexed, Plain });
   onTestFinished(() => app.stop());
   for (const name of names) await Promise.all(rows.map((row, at) => app[name].get(`i${at}`).set(row)));
   for (const index of ["byDue", "byStatus", "byTag"] as const) await app.Invoice.waitForIndex(index);
@@ -133,7 +137,13 @@ test("the store's counts give the totals of a scan, also near times that are tex
     due: new Date(DECEMBER + (at - 100) * 60_000).toISOString(),
     euros: [19.99, 4.9, -24.89, 1e15, -1e15, "0.01", "n/a"][random(7)],
   }));
-  const { go } = await openWith(rows);
+  // The store counts only fields that the class declares.
+  class Declared extends Priced {
+    status = "";
+    due = "";
+    euros = 0;
+  }
+  const { go } = await openWith(rows, undefined, Declared);
   const resultOf = async (query: Record<string, string>) =>
     /[\d,]+ objects have no number.*Download CSV/s.exec((await go(query)).text)?.[0];
   for (const [field0, value0, found] of [

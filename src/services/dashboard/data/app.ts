@@ -19,7 +19,7 @@ export type Fields = Record<string, unknown>;
 export interface AnyObjects
   extends Pick<
     ClassObjects<new () => Fields>,
-    "list" | "loaded" | "release" | "history" | "erase" | "patch" | "exists" | "pendingMigration"
+    "list" | "loaded" | "release" | "declares" | "history" | "erase" | "patch" | "exists" | "pendingMigration"
   > {
   get(
     id: string,

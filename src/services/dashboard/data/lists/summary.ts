@@ -91,7 +91,8 @@ export async function summarize(search: Search, resumed?: Summary): Promise<Summ
   const rootOf = (path: string) => (sample.some((one) => Object.hasOwn(one, path)) ? path : path.replace(/\..*/s, ""));
   const select = [...new Set(query.paths.map(rootOf))];
   let at = summary.next ?? START;
-  let mayAsk = chosen?.plan.isExact === true;
+  // The store would also count the values that another release has given to a field which this one does not declare.
+  let mayAsk = chosen?.plan.isExact === true && select.every((field) => objects.declares(field));
   for await (const { items, next } of plan ? indexSteps(objects, plan, select, at) : idSteps(objects, query, at)) {
     let skip = 0;
     for (const { id, fields } of items) {
