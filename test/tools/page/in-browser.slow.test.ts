@@ -353,6 +353,12 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
     expect([await tab.evaluate("document.images.length"), tab.problems]).toEqual([0, []]);
   });
 
+  test("breaks a long word of a failure, so that the page keeps its width", async () => {
+    const { tab } = await lookAtFailure(counterWith("invariant: () => 'x'.repeat(300)"));
+    await tab.press("ArrowRight");
+    expect(await tab.evaluate("document.documentElement.scrollWidth <= innerWidth")).toBe(true);
+  });
+
   test("opens at the end a failure that names no command, after the commands of each peer", async () => {
     const { tab, textOf } = await lookAtFailure(counterWith("check: () => 'wrong'"));
     expect(await textOf("why")).toContain("This must never happen");

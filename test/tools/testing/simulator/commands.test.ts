@@ -46,6 +46,16 @@ test("objects have one too", async () => {
   expect(failures[0]?.result.violation?.message).toContain("checked a");
 });
 
+test("a command whose error has several lines and control characters takes one line of a failure", async () => {
+  const source = String.raw`export default class { state = 0; apply() { throw new Error("[\n  1,\r\n  \x1b[2J\n]"); } }`;
+  const commands = urlOf("export const command = () => 1; export const invariant = () => false;");
+  const [failure] = (await reportOf({ ...SHORT, solo: false, shrink: false, machine: urlOf(source), commands }))
+    .failures;
+  const line = expect.stringContaining(String.raw`1 threw Error: [ 1, \x1B[2J ]`);
+  expect(failure?.commands).toEqual([line]);
+  expect(failure?.trace).toContainEqual(line);
+});
+
 test("each release of a deploy has its own", async () => {
   const fromCommands = urlOf("export const command = () => -1;");
   const commands = urlOf("export const command = () => 1; export const invariant = ({ state }) => state.n >= 0;");

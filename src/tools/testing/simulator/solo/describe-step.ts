@@ -28,6 +28,8 @@ export function show(value: unknown): string {
   return cut(inspect(value, { ...limits, compact: true, breakLength: Number.POSITIVE_INFINITY }));
 }
 
+/** Makes one short line. An error's message may have many, and characters that control a terminal. */
 function cut(text: string): string {
-  return text.length <= MAX_VALUE_LENGTH ? text : `${text.slice(0, MAX_VALUE_LENGTH)}…`;
+  const line = text.replace(/\r?\n\s*/g, " ").replace(/\p{Cc}/gu, (control) => inspect(control).slice(1, -1));
+  return line.length <= MAX_VALUE_LENGTH ? line : `${line.slice(0, MAX_VALUE_LENGTH)}…`;
 }
