@@ -60,8 +60,8 @@ it("refuses the invariant of an object, which nothing calls", async () => {
   await expect(simulate({ ...HERE, machine })).rejects.toThrow("simulation.invariant would never be called");
 });
 
-it("the check of an object fails its seed with a description", async () => {
-  const { failures } = await reportOf({ ...HERE, machine: object({ workload: "check: () => 'oversold'" }) });
+it.each(["() => 'oversold'", "async () => 'oversold'"])("the check %s of an object fails its seed", async (check) => {
+  const { failures } = await reportOf({ ...HERE, machine: object({ workload: `check: ${check}` }) });
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: "oversold" } } }]);
 });
 

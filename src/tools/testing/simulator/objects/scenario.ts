@@ -89,7 +89,7 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
       }),
     async check() {
       checks.checkCommits();
-      checkStored(object, ledger, timersRunBy);
+      await checkStored(object, ledger, timersRunBy);
       const { model } = object.workload;
       if (model !== undefined) await checkHistory(history.operations(), model);
     },
@@ -97,14 +97,14 @@ export function objectScenario(worldPlan: Plan, object: SimulatedObject, more: S
 }
 
 /** Runs the workload's `check` on instances that are loaded from the stored rows. @throws Violation */
-function checkStored(object: SimulatedObject, ledger: Ledger, time: number): void {
+async function checkStored(object: SimulatedObject, ledger: Ledger, time: number): Promise<void> {
   const { workload, catalog } = object;
   if (workload.check === undefined) return;
   const byClass = new Map(Array.from(catalog.keys(), (name) => [name, new Map<string, object>()]));
   for (const name of ledger.objects())
     byClass.get(classIn(name))?.set(idIn(name), instantiate(object, name, ledger.rows(name)));
   try {
-    const wrong: unknown = workload.check(byClass.get(SINGLETON)?.get("") ?? Object.fromEntries(byClass), time);
+    const wrong: unknown = await workload.check(byClass.get(SINGLETON)?.get("") ?? Object.fromEntries(byClass), time);
     // The check of a state machine reports in this way.
     if (typeof wrong === "string" && wrong !== "") throw new Error(wrong);
   } catch (error) {
