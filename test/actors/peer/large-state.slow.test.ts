@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { restore, Supervisor, type SupervisorOptions } from "../../../src/index.ts";
 import { projectOf } from "../../cluster/deploy/kept/project.ts";
 import { kill } from "../../machine/fixtures/releases.ts";
-import { allFollow, othersOf, PATIENT, STEADY, temporaryFolder } from "../fixtures/cluster.ts";
+import { allFollow, othersOf, PATIENT, STEADY, startCluster, temporaryFolder } from "../fixtures/cluster.ts";
 
 const EVERY = 2_000;
 
@@ -19,13 +19,19 @@ const bank = (step: number) => `export default class Bank {
   query() { return this.state.accounts.reduce((sum, { balance }) => sum + balance, 0); }
 }`;
 
-async function open(options: SupervisorOptions) {
-  // No election timeout passes, so each new term is a handover.
-  const app = projectOf({ "bank.mjs": bank(1) }, "bank.mjs", { ...STEADY, snapshotEvery: EVERY, ...options });
-  const supervisor = await app.start();
+// No election timeout passes, so each new term is a handover.
+const SHARED = { ...STEADY, snapshotEvery: EVERY };
+
+async function openAccounts(supervisor: Supervisor): Promise<Supervisor> {
   await allFollow(supervisor);
   await supervisor.session().propose("open", PATIENT);
-  return { app, supervisor };
+  return supervisor;
+}
+
+/** It has no directory, in which an idle peer would take a snapshot that passes for a periodic one, without a handover. */
+async function open(options: SupervisorOptions): Promise<Supervisor> {
+  const machine = `data:text/javascript,${encodeURIComponent(bank(1))}`;
+  return openAccounts(await startCluster({ machine, durability: "process", restart: false, ...SHARED, ...options }));
 }
 
 const statusesOf = (supervisor: Supervisor) => Promise.all(supervisor.peers.map((peer) => peer.status()));
@@ -58,7 +64,7 @@ test.each([
   { peers: 3, down: 1, handsOver: true },
   { peers: 5, down: 0, handsOver: true },
 ])("no call fails for the snapshots of $peers peers with $down down", async ({ peers, down, handsOver }) => {
-  const { supervisor } = await open({ peers });
+  const supervisor = await open({ peers });
   const stopped = othersOf(supervisor, await supervisor.leader()).slice(0, down);
   for (const peer of stopped) await peer.stop();
   const term = await termOf(supervisor);
@@ -70,7 +76,7 @@ test.each([
 });
 
 test("a crash of the successor during a handover loses no command", async () => {
-  const { supervisor } = await open({ peers: 3, restart: true });
+  const supervisor = await open({ peers: 3, restart: true });
   const term = await termOf(supervisor);
   const events = supervisor.events();
   const paying = payUntilStored(supervisor, [supervisor.session()]);
@@ -85,7 +91,8 @@ test("a crash of the successor during a handover loses no command", async () => 
 
 test("the kept code, a backup and the archive continue from streamed snapshots", async () => {
   const url = join(temporaryFolder(), "archive");
-  const { app, supervisor } = await open({ peers: 3, archive: { url } });
+  const app = projectOf({ "bank.mjs": bank(1) }, "bank.mjs", { ...SHARED, peers: 3, archive: { url } });
+  const supervisor = await openAccounts(await app.start());
   const paid = await payUntilStored(supervisor, callersOf(supervisor));
   await supervisor.archived(PATIENT);
   const [backup, fromBackup, fromArchive] = [join(app.base, "backup"), join(app.base, "b"), join(app.base, "c")];
