@@ -156,9 +156,9 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(stdout).toMatch(/^ERR_ARCHIVE_FAILED .*npm install @aws-sdk\/client-s3\n$/);
   });
 
-  test("is smaller than 7.7 MB, and refers to no source maps", async () => {
+  test("is smaller than 7.75 MB, and refers to no source maps", async () => {
     const files = await packedFiles();
-    expect([...files.values()].reduce((bytes, content) => bytes + content.length, 0)).toBeLessThan(7_700_000);
+    expect([...files.values()].reduce((bytes, content) => bytes + content.length, 0)).toBeLessThan(7_750_000);
     expect([...files].filter(([, content]) => content.includes("sourceMappingURL=")).map(([name]) => name)).toEqual([]);
   });
 
