@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readIdentity } from "../../src/cluster/directory/identity-file.ts";
 import { RECENT_MS } from "../../src/cluster/monitoring/incidents.ts";
+import { forReading } from "../../src/cluster/options/supervisor-options.ts";
 import { type HealthOptions, type ProblemCode, Supervisor, type SupervisorOptions } from "../../src/index.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { allFollow, PATIENT, raftError, startCluster, temporaryFolder } from "./fixtures/cluster.ts";
@@ -189,10 +190,10 @@ const ROWS: Record<Exclude<ProblemCode, ObjectCode>, Record<string, () => Promis
     },
   },
   "replacement-unfinished": {
-    async "the return of the successor"() {
+    async "a start that can finish it"() {
       const directory = temporaryFolder();
-      const start = async () => {
-        const supervisor = await Supervisor.start({ directory, peers: 1 });
+      const start = async (options: SupervisorOptions = { directory, peers: 1 }) => {
+        const supervisor = await Supervisor.start(options);
         onTestFinished(() => supervisor.stop());
         return supervisor;
       };
@@ -203,19 +204,15 @@ const ROWS: Record<Exclude<ProblemCode, ObjectCode>, Record<string, () => Promis
         supervisor.replacePeer("p1").catch(() => {});
         await expect.poll(() => readIdentity(directory).successions).toHaveLength(1);
         await supervisor.stop();
+        // Any other start may have finished the replacement before a test can stop the successor.
+        supervisor = await start(forReading({ directory, peers: 1 }));
+      };
+      const remove = async () => {
+        await supervisor.stop();
         supervisor = await start();
-        await supervisor.peer("p2").stop();
       };
       const seenBy = [{ health: (options?: HealthOptions) => supervisor.health(options) }];
-      return {
-        seenBy,
-        cause,
-        remove: () =>
-          supervisor
-            .peer("p2")
-            .start()
-            .then(() => supervisor.promotePeer("p2")),
-      };
+      return { seenBy, cause, remove };
     },
   },
   placement: {
