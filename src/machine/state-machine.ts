@@ -142,8 +142,9 @@ export interface SimpleStateMachine<Command = unknown, Result = unknown, Query =
    * the stored object has that key. A key that a command has deleted stays deleted. The items of an array get no keys.
    *
    * Unless `migrate` is about to run, new code is refused with `ERR_MACHINE_MODULE` if an object of the initial state has
-   * both lost and gained a key, or is of another kind. That is not checked if `options` have changed. It is also refused if,
-   * after any `migrate`, a stored instance's class is not listed, or initializes a field that the instance lacks.
+   * both lost and gained a key, or is of another kind. If `options` have changed too, only the keys in an object literal count.
+   * It is also refused if, after any `migrate`, a stored instance's class is not listed, or initializes a field that the
+   * instance lacks.
    */
   state: unknown;
   /**
