@@ -4,6 +4,7 @@ import { FairQueue } from "../../../../src/services/etcd/auth/fair-queue.ts";
 import { Passwords } from "../../../../src/services/etcd/auth/passwords.ts";
 import { Tokens } from "../../../../src/services/etcd/auth/tokens.ts";
 import { type Etcd, startEtcd } from "../../../../src/services/etcd/index.ts";
+import { limitsOf } from "../../../../src/services/etcd/limits.ts";
 import type { Member } from "../../../../src/services/etcd/member/member.ts";
 import type { Fields, MethodName, RequestOf } from "../../../../src/services/etcd/proto/messages.ts";
 import { encode } from "../../../../src/services/etcd/proto/protobuf.ts";
@@ -108,8 +109,8 @@ it("covers a range exactly when each of its keys is in some permission", async (
 });
 
 it("keeps the latest 100,000 tokens", () => {
-  const tokens = new Tokens();
-  const [first, second] = Array.from({ length: 100_001 }, () => tokens.add("ann"));
+  const [tokens, limits] = [new Tokens(), limitsOf()];
+  const [first, second] = Array.from({ length: 100_001 }, () => tokens.add("ann", limits));
   expect(tokens.userOf({ token: first })).toBe(INVALID_TOKEN);
   expect(tokens.userOf({ authorization: `Bearer ${second}` })).toBe("ann");
 });
