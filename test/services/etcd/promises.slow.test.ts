@@ -12,8 +12,12 @@ import { decode, encode } from "../../../src/services/etcd/proto/protobuf.ts";
 import { AUTH_WAS_ENABLED } from "../../../src/services/etcd/snapshot/etcd-layout.ts";
 import { temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { command } from "../../built/command.ts";
+import { isSoak } from "../../built/seed.ts";
+import { useReusedThreads } from "../../built/thread.ts";
 import { EtcdClient } from "./client.ts";
 import { boltFile, keyAt } from "./snapshot/bolt-files.ts";
+
+useReusedThreads();
 
 async function start(options: StartOptions = {}) {
   const warnings: string[] = [];
@@ -122,7 +126,7 @@ describe("a watch", () => {
       while (!isOver) await client.put("k", "");
     });
     let latest = 0;
-    for (let request = 0; request < 500; request++) {
+    for (let request = 0; request < (isSoak() ? 500 : 125); request++) {
       stream.send({ progress_request: {} });
       let response = await stream.next();
       for (; response.events.length > 0; response = await stream.next()) {

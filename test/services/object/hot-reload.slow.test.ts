@@ -3,6 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as flotilla from "../../../src/index.ts";
+import { useReusedThreads } from "../../built/thread.ts";
+
+useReusedThreads();
 
 const { open, replicate } = flotilla;
 const STOPPED = { code: "ERR_STOPPED" };

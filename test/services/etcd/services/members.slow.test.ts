@@ -13,8 +13,11 @@ import {
   startEtcd,
 } from "../../../../src/services/etcd/index.ts";
 import { allFollow, STEADY, startCluster } from "../../../actors/fixtures/cluster.ts";
+import { useReusedThreads } from "../../../built/thread.ts";
 import { isInstalled } from "../../../fixtures/programs.ts";
 import { EtcdClient, type Reply } from "../client.ts";
+
+useReusedThreads();
 
 const POLL = { timeout: 20_000 };
 const PEER_URL = "http://127.0.0.1:1";

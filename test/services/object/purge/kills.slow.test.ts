@@ -4,7 +4,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { open } from "../../../../src/index.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { compiled } from "../../../built/compiled.ts";
+import { useReusedThreads } from "../../../built/thread.ts";
 import { Customer, filesWith, KEPT, keepCalling, SECRET } from "./fixtures/customers.ts";
+
+useReusedThreads();
 
 const DYING_APP = compiled("test/services/object/purge/fixtures/dying-app.ts");
 
