@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { describe, expect, inject, test } from "vitest";
 import { seededRandom } from "../../../../src/base/random.ts";
-import { seeds } from "../../../built/seed.ts";
+import { isSoak, seeds } from "../../../built/seed.ts";
 import classes, { type Ending, type Fields, PlainNote } from "../fixtures/neighbours.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
@@ -74,8 +74,8 @@ function generate(seed: number) {
 }
 
 test.each([
-  ...seeds(8, inject("seed")).map((seed) => [seed, false] as const),
-  ...seeds(2, inject("seed")).map((seed) => [seed, true] as const),
+  ...seeds(isSoak() ? 8 : 3, inject("seed")).map((seed) => [seed, false] as const),
+  ...seeds(isSoak() ? 2 : 1, inject("seed")).map((seed) => [seed, true] as const),
 ])("random calls have the outcomes of the same calls one by one; seed %i, thread: %s", async (seed, isThreaded) => {
   const { notes, steps, options } = generate(seed);
   await using serial = await start(notes, false);
