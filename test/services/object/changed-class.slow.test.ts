@@ -27,7 +27,7 @@ const CHANGED = FIRST.replace("+= count", "+= 100 * count");
 /** Has the same under another name. */
 const RENAMED = FIRST.replaceAll("total", "sum");
 
-async function appFolder() {
+async function appFolder(peers: number) {
   const folder = await mkdtemp(join(tmpdir(), "flotilla-object-"));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
   const write = (source: string, factor = 1) =>
@@ -35,10 +35,10 @@ async function appFolder() {
       writeFile(join(folder, "total.mjs"), source),
       writeFile(join(folder, "factor.mjs"), `export const factor = ${factor};`),
     ]);
-  const start = async (options: ReplicateOptions = {}): Promise<Replicated<typeof Total>> => {
+  const start = async (): Promise<Replicated<typeof Total>> => {
     const started = await replicate<typeof Total>(join(folder, "total.mjs"), {
       directory: join(folder, "data"),
-      ...options,
+      peers,
     } as ReplicateOptions<typeof Total>);
     onTestFinished(() => started.supervisor.stop());
     return started;
@@ -48,12 +48,13 @@ async function appFolder() {
 
 describe("a class that has changed", () => {
   test.each([
-    ["the class", CHANGED, 1, 100],
-    ["a module that it imports", FIRST, 2, 2],
-  ])("goes on after a SIGKILL under load if %s has changed, and no call is lost", async (_, source, factor, step) => {
-    const { folder, write, start } = await appFolder();
+    { changed: "the class", source: CHANGED, factor: 1, step: 100, peers: 3 },
+    { changed: "a module that it imports", source: FIRST, factor: 2, step: 2, peers: 1 },
+  ])("goes on after a SIGKILL under load if $changed has changed, and no call is lost", async (example) => {
+    const { source, factor, step, peers } = example;
+    const { folder, write, start } = await appFolder(peers);
     await write(FIRST);
-    const { acknowledged, proposed } = await killUnderLoad(folder);
+    const { acknowledged, proposed } = await killUnderLoad(folder, peers);
     await write(source, factor);
     const after = await start();
     const [total] = (await after.object.show()) as [number];
@@ -63,7 +64,7 @@ describe("a class that has changed", () => {
   });
 
   test("migrates once, and then refuses the old class", async () => {
-    const { write, start } = await appFolder();
+    const { write, start } = await appFolder(1);
     await write(FIRST);
     const before = await start();
     await before.object.add(5);
@@ -88,9 +89,9 @@ describe("a class that has changed", () => {
 
 /** An app that adds 1 again and again. It prints a letter for each call: "p" before it, and "a" when it is acknowledged. */
 const APP = `import { writeSync } from "node:fs";
-const [flotilla, module, directory] = process.argv.slice(2);
+const [flotilla, module, directory, peers] = process.argv.slice(2);
 const { replicate } = await import(flotilla);
-const { object } = await replicate(module, { directory, snapshotEvery: 0 });
+const { object } = await replicate(module, { directory, peers: Number(peers), snapshotEvery: 0 });
 const client = async () => {
   for (;;) {
     writeSync(1, "p");
@@ -101,10 +102,10 @@ const client = async () => {
 for (let clients = 0; clients < 16; clients++) client();`;
 
 /** Runs the app in the folder and kills it. @returns how many calls were acknowledged, and how many there were. */
-async function killUnderLoad(folder: string) {
+async function killUnderLoad(folder: string, peers: number) {
   await writeFile(join(folder, "app.mjs"), APP);
   const flotilla = new URL("src/index.js", builtUrl()).href;
-  const args = [join(folder, "app.mjs"), flotilla, join(folder, "total.mjs"), join(folder, "data")];
+  const args = [join(folder, "app.mjs"), flotilla, join(folder, "total.mjs"), join(folder, "data"), String(peers)];
   const app = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
   const closed = once(app, "close");
   let told = "";
