@@ -10,9 +10,9 @@ import { ADA, openClinic, withMethods } from "./visitor.ts";
 useReusedThreads();
 
 /** Polls, since a navigation would end a wait within the page. */
-function shows(tab: Tab, text: string): Promise<void> {
+function shows(tab: Tab, text: string, message = "the page"): Promise<void> {
   const read = () => tab.evaluate('document.readyState === "complete" ? document.body.innerText : ""');
-  return expect.poll(read, { timeout: 60_000 }).toContain(text);
+  return expect.poll(read, { timeout: 60_000, message }).toContain(text);
 }
 
 describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
@@ -122,28 +122,33 @@ describe.skipIf(CHROMIUM === undefined)("in Chromium", () => {
     await tab.until('document.querySelector(".stale")');
   });
 
-  test.each<[string, number]>([
-    ["the dashboard's 401", 401],
-    ["a 403", 403],
-    ["a sign-in page in its place", 200],
-    ["a redirect to a sign-in page", 302],
-    ["a redirect to another origin", 307],
-  ])("a page that refreshes outlasts an outage, and asks to sign in after %s", async (_name, status) => {
+  test("a page that refreshes outlasts an outage, and asks to sign in after each kind of refusal", async () => {
     const { ops } = await openClinic();
     const signIn: RequestListener = (_request, response) => response.end("<!doctype html><main>Sign in</main>");
-    const Location = status === 307 ? await serve(signIn) : "/sign-in";
-    let answer: RequestListener = (request, response) => ops.handle(request, response, ADA);
-    const origin = await serve((request, response) =>
-      (request.url === "/sign-in" ? signIn : answer)(request, response),
-    );
-    const tab = await browser.open(`${origin}/ops/progress?run=unknown`);
-    answer = (_request, response) => response.writeHead(502).end("Bad gateway");
-    await tab.until('document.querySelector(".stale")');
-    answer = (request, response) =>
-      status === 401
-        ? ops.handle(request, response, undefined)
-        : signIn(request, response.writeHead(status, { Location }));
-    await shows(tab, "Sign in");
+    const withStatus =
+      (status: number, Location = "/sign-in"): RequestListener =>
+      (request, response) =>
+        signIn(request, response.writeHead(status, { Location }));
+    const refusals: Record<string, RequestListener> = {
+      "the dashboard's 401": (request, response) => ops.handle(request, response, undefined),
+      "a 403": withStatus(403),
+      "a sign-in page in its place": withStatus(200),
+      "a redirect to a sign-in page": withStatus(302),
+      "a redirect to another origin": withStatus(307, await serve(signIn)),
+    };
+    // Each has a tab of its own, so that they wait for their refreshes together.
+    const visits = Object.entries(refusals).map(async ([name, refusal]) => {
+      let answer: RequestListener = (request, response) => ops.handle(request, response, ADA);
+      const origin = await serve((request, response) =>
+        (request.url === "/sign-in" ? signIn : answer)(request, response),
+      );
+      const tab = await browser.open(`${origin}/ops/progress?run=unknown`);
+      answer = (_request, response) => response.writeHead(502).end("Bad gateway");
+      await tab.until('document.querySelector(".stale")');
+      answer = refusal;
+      await shows(tab, "Sign in", name);
+    });
+    await Promise.all(visits);
   });
 
   test("charts fit a phone with legible text, and the policy blocks nothing of them", async () => {
