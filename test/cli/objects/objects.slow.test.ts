@@ -5,12 +5,14 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { expect, test, vi } from "vitest";
+import { flotilla } from "../../../src/cli/commands.ts";
 import { open, replicate } from "../../../src/index.ts";
 import { importLines } from "../../../src/services/object/data/import.ts";
 import { startPatient, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../../actors/fixtures/directories.ts";
 import { command } from "../../built/command.ts";
 import { published } from "../../built/compiled.ts";
+import { isSoak } from "../../built/seed.ts";
 import classes, { Account, all } from "../../services/object/fixtures/classes.ts";
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
@@ -24,10 +26,17 @@ async function objects(args: string[], input = "") {
   return { code, out, err };
 }
 
-async function outputOf(args: string[], input = ""): Promise<string> {
-  const { code, out, err } = await objects(args, input);
+async function importFromStdin(directory: string, input: string): Promise<void> {
+  const { code, err } = await objects([directory, "--import", "-"], input);
   expect(code, err).toBe(0);
-  return out;
+}
+
+/** Runs the command in this process, which costs much less than starting one. */
+async function outputOf(args: string[]): Promise<string> {
+  using write = vi.spyOn(process.stdout, "write").mockReturnValue(true);
+  using _progress = vi.spyOn(process.stderr, "write").mockReturnValue(true);
+  expect(await flotilla(["objects", ...args])).toBe(0);
+  return Buffer.concat(write.mock.calls.map(([chunk]) => Buffer.from(chunk))).toString();
 }
 
 const HEADER = '{"type":"flotilla-objects","format":1,"peers":["p1"],"lastEvent":0}';
@@ -115,10 +124,12 @@ class Box {
 
 test("random values survive an export and an import, and can be read and changed afterwards", async () => {
   const [directory, copy, file] = [inFolder("data"), inFolder("copy"), inFolder("export.jsonl")];
-  const seeds = Array.from({ length: 200 }, (_, seed) => seed);
+  const seeds = Array.from({ length: isSoak() ? 200 : 50 }, (_, seed) => seed);
   await using app = await open({ Box }, { directory, peers: 1 });
   await Promise.all(seeds.map((seed) => app.Box.get(`${seed}`).fill(seed)));
   await outputOf([directory, "--export", file]);
+  // An import stores 64 KiB at a time.
+  expect(readFileSync(file).length).toBeGreaterThan(4 * 2 ** 16);
   await outputOf([copy, "--import", file]);
   expect(await outputOf([copy, "--export", "-"])).toBe(readFileSync(file, "utf8"));
   await using other = await open({ Box }, { directory: copy, peers: 1 });
@@ -163,7 +174,7 @@ test("a running cluster is shown, and its timers, receipts, events and consumers
 
   const exported = await objects([directory, "--export", "-"]);
   expect(exported.err).toContain("exported: 3 objects, 3 timers, 1 receipt, 2 events, 1 consumer\n");
-  await outputOf([copy, "--import", "-"], exported.out);
+  await importFromStdin(copy, exported.out);
   await using other = await open(classes, { directory: copy });
   expect(await other.Account.get("a\x1b[2J", key).add(5)).toBe(5);
   await until(async () =>
@@ -182,7 +193,7 @@ test("a file from an editor is imported, and shared values and failed timers are
   const shared = [{ $: "instance", class: "Money", of: { owner: { $: "ref", of: 0 } } }];
   const failed = timerLine({ due: null, failures: 10, error: "no\x1b bell" });
   const lines = [`\ufeff${HEADER}`, "", objectLine({ fields: { a: ref, b: ref }, shared }), failed, END];
-  await outputOf([directory, "--import", "-"], lines.join("\r\n"));
+  await importFromStdin(directory, lines.join("\r\n"));
   expect(await outputOf([directory, "Account", "a"])).toBe(
     'Account "a", version 0\n{ a: <ref 1>, b: <ref 1> }\n<ref 1> = Money { owner: <this> }\n\n' +
       'timer "k": add(1), failed for good, failed attempts: 10\n  last error: no\\u001b bell\n',
@@ -196,13 +207,13 @@ test("a file from an editor is imported, and shared values and failed timers are
 test("the object of replicate becomes one of open", async () => {
   const [directory, copy] = [inFolder("data"), inFolder("copy")];
   {
-    await using account = await replicate(Account, { directory });
+    await using account = await replicate(Account, { directory, peers: 1 });
     await account.object.add(5);
   }
   expect(await outputOf([directory, ""])).toContain("balance: 5");
   const exported = await outputOf([directory, "--export", "-"]);
-  await outputOf([copy, "--import", "-"], exported.replaceAll('"class":"","id":""', '"class":"Account","id":"main"'));
-  await using app = await open(classes, { directory: copy });
+  await importFromStdin(copy, exported.replaceAll('"class":"","id":""', '"class":"Account","id":"main"'));
+  await using app = await open(classes, { directory: copy, peers: 1 });
   expect(await app.Account.get("main").add(1)).toBe(6);
 });
 
@@ -264,7 +275,7 @@ test.each(["SIGINT", "SIGKILL"] as const)(
 
 test("a cluster of another kind and wrong usage are refused", async () => {
   const directory = inFolder("data");
-  const supervisor = await startPatient({ directory });
+  const supervisor = await startPatient({ directory, peers: 1 });
   await supervisor.propose({ op: "put", key: "k", value: "v" });
   await supervisor.stop();
   expect(await objects([directory])).toMatchObject({ code: 1, err: expect.stringContaining("holds no objects") });
@@ -286,7 +297,7 @@ test("the unchanged app opens the import of a cluster whose members have changed
   await app.Counter.get("one").add();
   await app.supervisor.replacePeer("p2");
   const exported = await outputOf([directory, "--export", "-"]);
-  await outputOf([copy, "--import", "-"], exported);
+  await importFromStdin(copy, exported);
   expect(await outputOf([copy, "--export", "-"])).toBe(exported);
   await using other = await open({ Counter }, { directory: copy });
   expect(await other.Counter.get("one").add()).toBe(2);
