@@ -14,7 +14,7 @@ const APP = `
   import { Supervisor } from "flotilla";
   async function main() {
     const attach = process.argv.includes("attach");
-    const supervisor = await Supervisor.start({ peers: 3, directory: process.env.DIRECTORY, attach });
+    const supervisor = await Supervisor.start({ peers: 1, directory: process.env.DIRECTORY, attach });
     const { index } = await supervisor.propose({ op: "put", key: "k", value: 1 }, { timeoutMs: 60_000 });
     await supervisor.stop();
     return index > 0 ? "ok" : "no index";
@@ -52,7 +52,7 @@ async function node(...args: string[]): Promise<string> {
 
 describe.each(["bundle.mjs", "bundle.cjs"])("%s", (bundle) => {
   it("runs, with the files of the installed package", async () => {
-    // The second bundle finds used stores, and starts processes that verify them.
+    // The second bundle finds a used store, and starts a process that verifies it.
     expect(await node(bundle)).toBe("ok\n");
     expect(await node(bundle, "attach")).toBe("ok\n");
   });

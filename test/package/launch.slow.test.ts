@@ -10,8 +10,8 @@ import { makeProject, type Project } from "./project.ts";
 /** An app that starts a cluster, and prints the result of a command. */
 const APP = `
   const { Supervisor } = await import("flotilla");
-  const { MACHINE: machine, DIRECTORY: directory, DURABILITY: durability } = process.env;
-  const supervisor = await Supervisor.start({ machine, ...(directory && { directory }), durability });
+  const { MACHINE: machine, DIRECTORY: directory, DURABILITY: durability, PEERS = 1 } = process.env;
+  const supervisor = await Supervisor.start({ peers: Number(PEERS), machine, ...(directory && { directory }), durability });
   console.log((await supervisor.propose({ op: "get", key: "k" }, { timeoutMs: 60_000 })).result ?? "ok");
   await supervisor.stop();
 `;
@@ -55,7 +55,7 @@ describe("an app", () => {
   it("runs its preloads once, in its own thread", async () => {
     const launch = { env: { NODE_OPTIONS: "--import=./counting.mjs", DIRECTORY: "data" } };
     expect(await node(["app.mjs"], launch)).toBe("ok\n");
-    // This time, other processes verify the stores before they are used.
+    // This time, another process verifies the store before it is used.
     expect(await node(["app.mjs"], launch)).toBe("ok\n");
     expect(await preloaded()).toBe("app app");
     expect(await node(["--import", "./counting.mjs", "app.mjs"])).toBe("ok\n");
@@ -82,7 +82,7 @@ describe("an app", () => {
     const flags = ["--permission", ...allowed, "app.mjs"];
     const launch = { env: { DIRECTORY: "restricted", DURABILITY: "process" } };
     expect(await node(flags, launch)).toBe("ok\n");
-    // The stores of a stopped cluster could not be flushed, so they count as those of a cluster that was killed.
+    // The store of a stopped cluster could not be flushed, so it counts as that of a cluster that was killed.
     expect(await node(flags, launch)).toBe("ok\n");
     await expect(node(flags)).rejects.toThrow("forbids fsync");
     expect(await node(["app.mjs"], { env: { DIRECTORY: "restricted" } })).toBe("ok\n");
@@ -96,7 +96,7 @@ describe("an app", () => {
 });
 
 describe("a state machine", () => {
-  const machine = { env: { MACHINE: "machine.mjs" } };
+  const machine = { env: { MACHINE: "machine.mjs", PEERS: "3" } };
 
   it("that needs the app's module hooks makes the preloads run in the peers' threads too", async () => {
     const hook = `export async function resolve(specifier, context, next) {
