@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify, stripVTControlCharacters } from "node:util";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { isSoak } from "../built/seed.ts";
 import { APP_KINDS, checkLauncher, edit, LAUNCHERS } from "./launchers.ts";
 import { makeProject, type Project } from "./project.ts";
 
@@ -15,7 +16,8 @@ beforeAll(async () => {
 afterAll(() => project[Symbol.asyncDispose]());
 
 describe.each(LAUNCHERS.filter(({ needs }) => needs === undefined))("under $name", (launcher) => {
-  it.each(APP_KINDS)("an app with %s starts, starts again, backs up, scrubs and attaches", (kind) =>
+  const kinds = APP_KINDS.filter((kind) => isSoak() || launcher.onlyInSoak !== kind);
+  it.each(kinds)("an app with %s starts, starts again, backs up, scrubs and attaches", (kind) =>
     checkLauncher(process.execPath, project.folder, launcher, kind),
   );
 });

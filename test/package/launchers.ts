@@ -19,20 +19,31 @@ interface Launcher {
   readonly watches?: readonly Source[];
   /** A package that the launcher needs and this repository lacks. */
   readonly needs?: string;
+  /** A kind of app that CI leaves out. It runs both under `--watch`, where Node.js posts on the channel of each thread. */
+  readonly onlyInSoak?: keyof typeof APPS;
 }
 
 const TSX = "../node_modules/tsx/dist/cli.mjs";
 const PM2 = ["../node_modules/pm2/bin/pm2-runtime", "start", "--no-autorestart"];
 
 export const LAUNCHERS: readonly Launcher[] = [
-  { name: "node", args: ["src/app.js"] },
+  { name: "node", args: ["src/app.js"], onlyInSoak: "classes by URL" },
   { name: "--watch", args: ["--watch", "src/app.js"], watches: ["app"] },
-  { name: "--watch-path", args: ["--watch-path=src", "src/app.js"], watches: ["app", "module"] },
-  { name: "--test", args: ["--test", "src/app.js"] },
-  { name: "a configuration file", args: ["--experimental-config-file=node.json", "src/app.js"] },
-  { name: "tsx", args: [TSX, "src/app.ts"] },
-  { name: "tsx watch", args: [TSX, "watch", "src/app.ts"], watches: ["app"] },
-  { name: "node:cluster", args: ["primary.js", "src/app.js"] },
+  {
+    name: "--watch-path",
+    args: ["--watch-path=src", "src/app.js"],
+    watches: ["app", "module"],
+    onlyInSoak: "a machine of its own",
+  },
+  { name: "--test", args: ["--test", "src/app.js"], onlyInSoak: "classes by URL" },
+  {
+    name: "a configuration file",
+    args: ["--experimental-config-file=node.json", "src/app.js"],
+    onlyInSoak: "a machine of its own",
+  },
+  { name: "tsx", args: [TSX, "src/app.ts"], onlyInSoak: "a machine of its own" },
+  { name: "tsx watch", args: [TSX, "watch", "src/app.ts"], watches: ["app"], onlyInSoak: "classes by URL" },
+  { name: "node:cluster", args: ["primary.js", "src/app.js"], onlyInSoak: "classes by URL" },
   {
     name: "nodemon",
     args: ["../node_modules/nodemon/bin/nodemon.js", "--no-update-notifier", "src/app.js"],
