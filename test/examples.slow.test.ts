@@ -110,10 +110,8 @@ describe("the example", () => {
     const onThreads = pathOf("latency-under-loss.ts");
     const simulated = onThreads.replace("latency-under-loss", "latency-under-loss-simulated");
     const code = await readFile(onThreads, "utf8");
-    await writeFile(
-      simulated,
-      code.replaceAll("spawnCluster", "simulateCluster").replaceAll("({ peers", "({ seed, peers"),
-    );
+    const virtual = code.replaceAll("spawnCluster", "simulateCluster").replaceAll("({ peers", "({ seed, peers");
+    await writeFile(simulated, virtual.replace("seconds: 2, warmUp: 1", "seconds: 0.2, warmUp: 0.1"));
     onTestFinished(() => rm(simulated));
     const { stdout } = await promisify(execFile)(process.execPath, [simulated]);
     const rows = Array.from(
