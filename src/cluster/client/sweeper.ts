@@ -71,25 +71,26 @@ export class Sweeper {
   }
 
   async #step(): Promise<Proposed> {
-    const { clock } = this.#proposer;
-    const began = clock.now();
+    const { clock, pending } = this.#proposer;
+    const [began, calls] = [clock.now(), pending.total];
     const sweeps = Array.from({ length: this.#hasBacklog ? SWEEPS_PER_STEP : 1 }, () => this.#sweep());
     const last = (await Promise.all(sweeps)).at(-1) as Proposed;
     this.#hasBacklog = last.result === true;
     const hasOtherEntries = last.index > this.#index + sweeps.length;
     this.#index = last.index;
-    if (this.#hasBacklog) await this.#pause(clock.now() - began, hasOtherEntries);
+    if (this.#hasBacklog) await this.#pause(clock.now() - began, hasOtherEntries, calls);
     return last;
   }
 
-  /** Leaves the cluster to other calls. Queries leave no entries, so the pause lasts while this process makes new calls. */
-  async #pause(stepMs: number, hasOtherEntries: boolean): Promise<void> {
+  /**
+   * Leaves the cluster to other calls. Queries leave no entries, so the pause lasts while this process makes new calls.
+   * @param calls how many it had made before the step.
+   */
+  async #pause(stepMs: number, hasOtherEntries: boolean, calls: number): Promise<void> {
     const { clock, pending } = this.#proposer;
-    let isBusy = pending.count > 0;
-    for (let left = PAUSE_FACTOR; left > 0 && (isBusy || hasOtherEntries); left--) {
-      const { total } = pending;
+    for (let left = PAUSE_FACTOR; left > 0 && (hasOtherEntries || pending.total > calls); left--) {
+      calls = pending.total;
       await sleep(clock, stepMs, this.#ended.signal);
-      isBusy = pending.total > total;
     }
   }
 

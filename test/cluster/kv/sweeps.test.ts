@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
 import DurableKeyValueMap from "../../../src/cluster/kv/map/durable-key-value.ts";
+import { REMOVED_BY_SWEEP } from "../../../src/cluster/kv/map/expiry.ts";
 import { durableKeyValueMap, KeyValueMap } from "../../../src/index.ts";
 import { OWN_SWEEP } from "../../../src/machine/sweeps.ts";
 import { type SimulatedCluster, simulateCluster, spawnCluster } from "../../../src/tools/testing/index.ts";
@@ -106,6 +107,27 @@ describe.each([
     await cluster.faults.clock({ offsetMs: HOUR_MS });
     await expect.poll(() => cluster.query(SIZE), { timeout: 10_000 }).toBe(0);
   });
+});
+
+test("a backlog pauses only while there are other calls, even if they are short queries", async () => {
+  const twoStepsMs = async (isBusy: boolean) => {
+    await using cluster = await simulateCluster({ seed: 1 });
+    await new KvClient(cluster).txn(puts(10 * REMOVED_BY_SWEEP, () => 1_000));
+    const index = await lastIndexOf(cluster);
+    await cluster.faults.all({ delayMs: [10, 10] });
+    await cluster.clock.advance(900);
+    const timeOfSweep = async (count: number) => {
+      while ((await lastIndexOf(cluster)) < index + count) {
+        if (isBusy) await cluster.query({ op: "get", key: "other" }, { consistency: "local" });
+        await cluster.clock.advance(5);
+      }
+      return cluster.clock.now();
+    };
+    // The first sweep finds the backlog, and each later step has four.
+    const began = await timeOfSweep(2);
+    return (await timeOfSweep(10)) - began;
+  };
+  expect(await twoStepsMs(true)).toBeGreaterThan(2 * (await twoStepsMs(false)));
 });
 
 describe.each([
