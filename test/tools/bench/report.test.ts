@@ -241,6 +241,11 @@ test.each(["throughput", "latency", "reads", "machine", "growth", "constructor"]
   },
 );
 
+test("a chart of nemesis over leader and follower calls them roles", () => {
+  const results = ["leader", "follower"].map((of) => oneRun("nemesis", 20, { fault: "crash", of }));
+  expect(drawCharts(results)[0]?.title).toMatch(/ over role$/);
+});
+
 test("a single point is drawn, and so are the latencies of any other benchmark", () => {
   expect(drawCharts(over("limit", "bare pipeline", "commits/s", [1_700]))).toHaveLength(2);
   expect(drawCharts([oneRun("sequential", 20)])).toHaveLength(1);

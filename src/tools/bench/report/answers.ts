@@ -74,9 +74,11 @@ function chartOf(results: readonly BenchResult[], figure: string, over = ""): Ch
   const isNumeric = values.every((value) => typeof value === "number");
   const lines = linesOf(results, { over, figures: [figure], known: [], ...(!isNumeric && { categories: values }) });
   const heights = lines.flatMap(({ points }) => points.flatMap(({ y, low = y, high = y }) => [low, high]));
+  // The parameter of `nemesis` is named for its tables, which read "crash of leader".
+  const label = over === "of" ? "role" : over;
   return {
-    title: `${results[0]?.bench}: ${figure}${over && ` over ${over}`}`,
-    x: isNumeric ? numericAxis(over, values) : categoryAxis(over, values),
+    title: `${results[0]?.bench}: ${figure}${label && ` over ${label}`}`,
+    x: isNumeric ? numericAxis(label, values) : categoryAxis(label, values),
     y: { label: figure, scale: scaleFor(heights) },
     lines,
   };
