@@ -7,7 +7,7 @@ import type { ClassSource } from "../classes/types.ts";
 
 /**
  * How to replay calls that a flotilla with object format 1 left in a log, for example after a kill or in a backup of a
- * running app. Other data opens without these options; see "Objects of format 1" in docs/internals/formats.md.
+ * running app. Other data opens without these options; see "Objects of format 1" in CHANGELOG.md.
  */
 export interface UpgradeOptions {
   /** The module of the class that made the calls. Default: the module passed to `replicate`. */
