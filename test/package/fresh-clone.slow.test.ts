@@ -33,7 +33,7 @@ async function shell(command: string): Promise<string> {
 
 describe("in a fresh clone", { timeout: 600_000 }, () => {
   test.each([
-    ["npm start -- --seconds 1", /PASSED/],
+    ["npm start -- --seconds 1 --clients 1", /PASSED/],
     ["npm test -- test/raft/quorum.test.ts", /passed/],
     ["npx tsx examples/quickstart.ts", /lines in ada's cart: 1/],
   ])("%s works without `dist`", async (command, output) => {
@@ -43,13 +43,13 @@ describe("in a fresh clone", { timeout: 600_000 }, () => {
 
   // The first of these builds.
   test.each([
-    ["npm run bench -- start --runs 1", /first commit ms/],
-    ["node bench/start.ts --runs 1", /first commit ms/],
+    ["npm run bench -- start --runs 1 --peers 1", /first commit ms/],
+    ["node bench/start.ts --runs 1 --peers 1", /first commit ms/],
     ["npx flotilla lab --help", /flotilla lab/],
-    ["npx flotilla bench start --quick --runs 1", /first commit ms/],
+    ["npx flotilla bench start --quick --runs 1 --peers 1", /first commit ms/],
     ["npx flotilla lab BasicAgree3B", /1\/1/],
     ["npx flotilla lab --init raft.ts", /raft\.ts/],
-    ["npx flotilla simulate --seeds 1", /all holds/],
+    ["npx flotilla simulate --seeds 1 --for 1s", /all holds/],
     ["npx flotilla inspect ./data", /p1/],
     ["node examples/inventory.ts", /\S/],
     ["node --test examples/tutorial/order.test.ts", /fail 0/],

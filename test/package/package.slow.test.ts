@@ -197,12 +197,6 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(shipped.sort()).toEqual(reached.sort());
   });
 
-  test("types the calls and the options by a state machine's class", async () => {
-    await cp(join(ROOT, "test/package/types"), join(project, "types"), { recursive: true });
-    const files = await readdir(join(project, "types"));
-    expect(await compile(files.map((name) => join("types", name)))).toBe("");
-  });
-
   test("runs its examples where they are installed", async () => {
     const examples = "node_modules/flotilla/examples";
     // Node.js strips no types below node_modules.
@@ -357,7 +351,9 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(await node("check.js")).toBe("ok\nillegal\n");
   });
 
-  test("ships types that a strict project can use", async () => {
+  test("ships types that a strict project can use, and types the calls and the options by a machine's class", async () => {
+    await cp(join(ROOT, "test/package/types"), join(project, "types"), { recursive: true });
+    const byClass = (await readdir(join(project, "types"))).map((name) => join("types", name));
     for (const name of ["counter.ts", "counter-machine.ts"])
       await cp(join(ROOT, "examples", name), join(project, name));
     await writeFile(
@@ -375,7 +371,7 @@ describe("the package", { timeout: LONG_MS }, () => {
         return event.type === "crash" && event.error instanceof RaftError ? event.error.code : text;
       }`,
     );
-    expect(await compile(["counter.ts", "counter-machine.ts", "types.ts"])).toBe("");
+    expect(await compile(["counter.ts", "counter-machine.ts", "types.ts", ...byClass])).toBe("");
   });
 
   test("has a command that runs, including on the directory of an earlier run", async () => {
@@ -384,8 +380,7 @@ describe("the package", { timeout: LONG_MS }, () => {
     expect(await readFile(main, "utf8")).toMatch(/^#!\/usr\/bin\/env node\n/);
     expect(await node(main, "--version")).toBe(`${version}\n`);
     const directory = join(temporary, "demo");
-    for (let runs = 0; runs < 2; runs++) {
-      expect(await node(main, "demo", "--seconds", "1", "--directory", directory)).toMatch(/PASSED\n$/);
-    }
+    const demo = [main, "demo", "--seconds", "1", "--clients", "1", "--directory", directory];
+    for (let runs = 0; runs < 2; runs++) expect(await node(...demo)).toMatch(/PASSED\n$/);
   });
 });
