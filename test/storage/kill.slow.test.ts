@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import { GateState, takeGate } from "../../src/storage/gate.ts";
 import { LmdbStore, noGate } from "../../src/storage/index.ts";
+import { isSoak } from "../built/seed.ts";
 import type { KilledCompactorData } from "./fixtures/killed-compactor.ts";
 import type { KilledPeerData } from "./fixtures/killed-peer.ts";
 import { OPTIONS } from "./fixtures/options.ts";
@@ -13,7 +14,7 @@ import { startThread } from "./fixtures/thread.ts";
 const LONG = 30_000;
 /** The number of stores that are tested at the same time, like those of a cluster. */
 const LANES = 4;
-const KILLS_A_LANE = 25;
+const KILLS_A_LANE = isSoak() ? 25 : 4;
 
 /** Resolves when `reached` returns true. Rejects when the thread fails. */
 function until(thread: Worker, reached: () => boolean): Promise<void> {
@@ -58,7 +59,7 @@ it(`loses no acknowledged entry in ${LANES * KILLS_A_LANE} kills of threads that
 }, 180_000);
 
 const COMPACTOR_LANES = 3;
-const KILLS_A_COMPACTOR = 10;
+const KILLS_A_COMPACTOR = isSoak() ? 10 : 4;
 /** The size of the shared memory in which a compactor reports. */
 const REPORT_WORDS = 8;
 

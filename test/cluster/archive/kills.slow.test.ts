@@ -5,20 +5,21 @@ import { expect, inject, onTestFinished, test, vi } from "vitest";
 import { seededRandom } from "../../../src/base/random.ts";
 import { inspectArchive } from "../../../src/cluster/archive/inspect-archive.ts";
 import { builtUrl } from "../../built/compiled.ts";
+import { isSoak } from "../../built/seed.ts";
 import type { Report } from "../../fixtures/confirming-app.ts";
 import { newDirectory } from "./fixtures/clusters.ts";
 import { hasMinio, startMinio } from "./fixtures/minio.ts";
 
-/** The directory of each run, and what it is doing when it is killed. Each new directory is empty. */
+/** The directory of each run, and what it is doing when it is killed. Each new directory is empty. CI has the first five. */
 const RUNS = [
   ["new", "writing"],
   ["same", "writing"],
   ["new", "restoring"],
   ["same", "writing"],
-  ["new", "restoring"],
-  ["new", "restoring"],
   ["new", "writing"],
   ["same", "writing"],
+  ["new", "restoring"],
+  ["new", "restoring"],
   ["new", "writing"],
 ] as const;
 
@@ -35,7 +36,7 @@ test.skipIf(!hasMinio)("nothing that archived() has confirmed is lost by kills",
   /** How long the last complete restore and start have taken. */
   let restoreMs = 500;
 
-  for (const [run, [place, doing]] of RUNS.entries()) {
+  for (const [run, [place, doing]] of (isSoak() ? RUNS : RUNS.slice(0, 5)).entries()) {
     if (place === "new") directory = newDirectory();
     const child = fork(program, [JSON.stringify({ directory, archive }), `${run * 1e6}`], { execArgv: [] });
     onTestFinished(() => void child.kill("SIGKILL"));
