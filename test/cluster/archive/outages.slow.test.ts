@@ -2,7 +2,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { inspectArchive } from "../../../src/cluster/archive/inspect-archive.ts";
 import { durableKeyValueMap, type Supervisor } from "../../../src/index.ts";
 import { applied, PATIENT, raftError, startCluster } from "../../actors/fixtures/cluster.ts";
+import { useReusedThreads } from "../../built/thread.ts";
 import { append, filesIn, metricOf, moment, newPlace, problemLog, restoredText } from "./fixtures/clusters.ts";
+
+useReusedThreads();
 
 const SNAPSHOT_EVERY = 50;
 

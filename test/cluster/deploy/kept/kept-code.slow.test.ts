@@ -81,7 +81,7 @@ describe("after a kill, the previous code applies its commands", () => {
       durableShop(10, "", 'version = 1; migrate(_, state) { state.put("sum", state.get("sum") * 100); }'),
     ],
   ])("before a higher version migrates (%#)", async (before, after) => {
-    const app = projectOf({ "shop.mjs": before }, "shop.mjs", {});
+    const app = projectOf({ "shop.mjs": before }, "shop.mjs", { verify: false });
     await app.crash();
     app.write({ "shop.mjs": after });
     expect(await app.deposit()).toBe(19_890);
@@ -109,7 +109,7 @@ describe("after a kill, the previous code applies its commands", () => {
   });
 
   test("after its members have changed", async () => {
-    const app = projectOf({ "shop.mjs": shop(1) }, "shop.mjs", {});
+    const app = projectOf({ "shop.mjs": shop(1) }, "shop.mjs", { verify: false });
     const first = await app.start();
     await first.replacePeer("p1", {}, PATIENT);
     await first.stop();
@@ -119,7 +119,7 @@ describe("after a kill, the previous code applies its commands", () => {
   });
 
   test("with one line in the log, no event, and every command but no code in the archive", async () => {
-    const app = projectOf({ "shop.mjs": shop(1, "// in the source") });
+    const app = projectOf({ "shop.mjs": shop(1, "// in the source") }, "shop.mjs", { peers: 1 });
     const [archive, copy] = [join(app.base, "archive"), join(app.base, "copy")];
     await app.crash({ archive });
     app.write({ "shop.mjs": shop(10, "// in the source") });
@@ -282,7 +282,7 @@ describe("if the previous code fails, nothing is lost", () => {
   });
 
   test("when only one peer has evidence that a file which it reads has changed", async () => {
-    const app = projectOf({ "shop.mjs": shop("read()", fromFile("fee")), fee: "1" }, "shop.mjs", {});
+    const app = projectOf({ "shop.mjs": shop("read()", fromFile("fee")), fee: "1" }, "shop.mjs", { verify: false });
     const first = await app.start({ snapshotEvery: 0 });
     await allUp(first);
     const { index: minIndex } = await first.session().propose(100, PATIENT);

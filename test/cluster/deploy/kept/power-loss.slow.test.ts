@@ -6,12 +6,12 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../../../../src/base/random.ts";
 import { readCodeFile, writeCodeFile } from "../../../../src/cluster/deploy/kept/code-file.ts";
 import { published } from "../../../built/compiled.ts";
-import { soakSeed } from "../../../built/seed.ts";
+import { isSoak, soakSeed } from "../../../built/seed.ts";
 import { RecordedDisk } from "../../../soak/power/disk.ts";
 import { canRecord, readRecording, recordingEnvironment } from "../../../soak/power/recording.ts";
 import { projectOf, shop } from "./project.ts";
 
-const LOSSES = 4;
+const LOSSES = isSoak() ? 4 : 1;
 
 const APP = `import { writeSync } from "node:fs";
   import { Supervisor } from ${JSON.stringify(pathToFileURL(published("src/index.ts")))};
@@ -22,7 +22,7 @@ const APP = `import { writeSync } from "node:fs";
   process.exit();`;
 
 test.runIf(canRecord())("a power loss after a reply, or during the previous code's run, loses no code", async () => {
-  const app = projectOf({ "shop.mjs": shop(1), "app.mjs": APP });
+  const app = projectOf({ "shop.mjs": shop(1), "app.mjs": APP }, "shop.mjs", { peers: 1 });
   const root = join(realpathSync(app.base), "disk");
   mkdirSync(root);
   const disk = new RecordedDisk(root);

@@ -26,8 +26,8 @@ export default class Shop {
   query(_query, state) { return state.get("sum"); }
 }`;
 
-/** A project whose files can be edited, with a directory beside it. */
-export function projectOf(files: Files, entry = "shop.mjs", shared: SupervisorOptions = { peers: 1 }) {
+/** A project whose files can be edited, with a directory beside it. Verifying a store would cost each start a process. */
+export function projectOf(files: Files, entry = "shop.mjs", shared: SupervisorOptions = { peers: 1, verify: false }) {
   const base = temporaryFolder();
   const [root, directory] = [join(base, "app"), join(base, "data")];
   const module = join(root, entry);
