@@ -21,6 +21,7 @@ import { inspectStore } from "../../../src/storage/inspection/inspect-store.ts";
 import { openForReading } from "../../../src/storage/inspection/lmdb-reader.ts";
 import { JOURNAL_BYTES } from "../../../src/storage/journal/journal-file.ts";
 import { ROW_FILES, VALUE_FILE_BYTES, ValueFiles } from "../../../src/storage/journal/value-files.ts";
+import { isSoak } from "../../built/seed.ts";
 import { appendSingles, batchAfter, lastBatch, numbered, saveBatches, saveSnapshot } from "../fixtures/batches.ts";
 import { OPTIONS } from "../fixtures/options.ts";
 import { temporaryFolder } from "../fixtures/stores.ts";
@@ -119,8 +120,9 @@ describe("long values", () => {
   it("are found after a crash between any two saves, long and short", async () => {
     const store = await open();
     // The file is nearly full, so that some of the saves go to the next one.
-    let last = appendLong(store, lastBatch(store, 1), MORE_THAN_A_FILE - 15);
-    for (let round = 0; round < 40; round++) {
+    let last = appendLong(store, lastBatch(store, 1), MORE_THAN_A_FILE - 6);
+    expect(valueFiles()).toHaveLength(1);
+    for (let round = 0; round < (isSoak() ? 40 : 12); round++) {
       last = round % 3 === 2 ? appendSingles(store, last, 2) : appendLong(store, last);
       const found = await open(left(), { born: true });
       expect(found.state.lastIndex).toBe(last.lastIndex);
@@ -317,18 +319,13 @@ describe("a store's value files", () => {
     return last;
   }
 
-  it("are reused when all of their values are unused", async () => {
+  it("are reused when all of their values are unused, and then have everything after a crash at any time", async () => {
     const store = await open();
-    const last = churn(store, lastBatch(store, 1), 3 * ROW_FILES);
+    let last = churn(store, lastBatch(store, 1), 3 * ROW_FILES);
     expect(valueFiles().length).toBeLessThanOrEqual(5);
     expect(longIn(await open(left(), { born: true }), last.lastIndex - 1)).toEqual(
       indices(last.lastIndex - 1, last.lastIndex),
     );
-  });
-
-  it("have everything that was saved after a crash at any time, also if they are reused", async () => {
-    const store = await open();
-    let last = churn(store, lastBatch(store, 1), 2 * ROW_FILES);
     for (let save = 0; save < MORE_THAN_A_FILE + 2; save++) {
       last = appendLong(store, last);
       const found = await open(left(), { born: true });
@@ -385,7 +382,8 @@ describe("a store's value files", () => {
     try {
       await once(writer, "message");
       const seen = new Set<number>();
-      for (let reading = 0; reading < 40; reading++) {
+      const readings = isSoak() ? 40 : 16;
+      for (let reading = 0; reading < readings; reading++) {
         const records = await openForReading(path);
         expect(records.journalProblem).toBeUndefined();
         const last = records.floor("log", Number.MAX_SAFE_INTEGER) ?? 0;
@@ -393,7 +391,7 @@ describe("a store's value files", () => {
         seen.add(last);
         await records.close();
       }
-      expect(seen.size).toBeGreaterThan(20);
+      expect(seen.size).toBeGreaterThan(readings / 2);
     } finally {
       Atomics.store(isEnded, 0, 1);
       await once(writer, "exit");
