@@ -3,7 +3,7 @@ import { errorTagOf } from "../../src/base/errors/error-data.ts";
 import { durableKeyValueMap } from "../../src/index.ts";
 import { simulateCluster, spawnCluster } from "../../src/tools/testing/index.ts";
 import { Draw } from "../../src/tools/testing/simulator/draw.ts";
-import { seeds } from "../built/seed.ts";
+import { isSoak, seeds } from "../built/seed.ts";
 import { Clients, KEYS } from "./clients.ts";
 import { faultsOf } from "./faults.ts";
 import { HostileNetwork } from "./network.ts";
@@ -22,11 +22,18 @@ import { Run } from "./run.ts";
 /** Only catches a hang. */
 const PATIENT = { timeoutMs: 60_000 };
 
-test.for(seeds(6, inject("seed")))("a cluster withstands the adversary in virtual time (seed %i)", async (seed) => {
-  const draw = new Draw(seed, "adversary");
-  await using cluster = await simulateCluster({ seed, peers: draw.pick([2, 3, 3, 3, 4, 5, 5]), ...drawOptions(draw) });
-  await play(new Run(cluster, draw), 25);
-});
+test.for(seeds(isSoak() ? 6 : 3, inject("seed")))(
+  "a cluster withstands the adversary in virtual time (seed %i)",
+  async (seed) => {
+    const draw = new Draw(seed, "adversary");
+    await using cluster = await simulateCluster({
+      seed,
+      peers: draw.pick([2, 3, 3, 3, 4, 5, 5]),
+      ...drawOptions(draw),
+    });
+    await play(new Run(cluster, draw), 25);
+  },
+);
 
 test.for(seeds(1, inject("seed")))("a cluster withstands the adversary on threads (seed %i)", async (seed) => {
   const draw = new Draw(seed, "adversary");

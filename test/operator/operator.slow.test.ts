@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { inject, test } from "vitest";
 import { published } from "../built/compiled.ts";
-import { seeds } from "../built/seed.ts";
+import { isSoak, seeds } from "../built/seed.ts";
 import { Disks } from "./fixtures/disks.ts";
 import { Log } from "./fixtures/log.ts";
 import { drawPlan } from "./fixtures/plan.ts";
@@ -25,7 +25,7 @@ import { drawPlan } from "./fixtures/plan.ts";
 const PROCESS_TIMEOUT_MS = 400_000;
 const QUOTED_RECORDS = 150;
 
-test.for(seeds(2, inject("seed")))(
+test.for(seeds(isSoak() ? 2 : 1, inject("seed")))(
   "a cluster withstands its operators (seed %i)",
   { timeout: 900_000 },
   async (seed) => {

@@ -23,7 +23,7 @@ export async function exits({ times, seed, dist }: SoakOptions, limitMs = LIMIT_
   try {
     for (let time = 1; time <= times; time++) {
       const exit =
-        time % 5 === 0
+        time % 5 === 2
           ? ({ from: "start", afterMs: random() * 400 } as const)
           : ({ from: "load", afterMs: random() * 300 } as const);
       const app = startApp({ directory, name: `exit${time}`, clients: CLIENTS, dist, exit });

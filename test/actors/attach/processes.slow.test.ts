@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/index.ts";
 import { KvClient } from "../../../src/kv.ts";
 import { builtUrl } from "../../built/compiled.ts";
+import { isSoak } from "../../built/seed.ts";
 import type { Report } from "../../fixtures/attached-app.ts";
 import { suspend } from "../../fixtures/suspend.ts";
 import { emptyDirectories } from "../fixtures/directories.ts";
@@ -58,6 +59,7 @@ async function audit(directory: string | string[], apps: readonly App[]): Promis
   await using supervisor = await Supervisor.start({
     ...(Array.isArray(directory) ? { directories: directory } : { directory }),
     verify: false,
+    reuseThreads: true,
   });
   const log = String((await new KvClient(supervisor).get("log"))?.value).split(" ");
   for (const { name, report, child } of apps) {
@@ -70,9 +72,10 @@ async function audit(directory: string | string[], apps: readonly App[]): Promis
 
 test("processes that start at once get one owner, and their appends survive its deaths exactly once", async () => {
   const directory = await newDirectory();
-  const apps = await startAll(directory, 6);
+  const ends = isSoak() ? ["kill", "kill", "stop", "kill"] : ["kill", "stop"];
+  const apps = await startAll(directory, ends.length + 2);
   let alive = apps;
-  for (const end of ["kill", "kill", "stop", "kill"]) {
+  for (const end of ends) {
     const owner = await working(alive);
     if (end === "kill") owner.child.kill("SIGKILL");
     else await finish([owner]);
