@@ -6,12 +6,13 @@ import { Verification } from "../../../../src/actors/supervision/healing/verific
 import { peerOf } from "../../../../src/cluster/directory/identity.ts";
 import { readIdentity, writeIdentity } from "../../../../src/cluster/directory/identity-file.ts";
 import type { EventData } from "../../../../src/cluster/monitoring/cluster-event.ts";
+import type { Batch } from "../../../../src/raft/entry.ts";
 import { LmdbStore, noGate } from "../../../../src/storage/index.ts";
-import { soakSeed } from "../../../built/seed.ts";
+import { isSoak, soakSeed } from "../../../built/seed.ts";
 import { useReusedThreads } from "../../../built/thread.ts";
 import { flippedBits } from "../../../soak/flipped-bits.ts";
 import { until } from "../../../soak/load.ts";
-import { appendSingles, lastBatch } from "../../../storage/fixtures/batches.ts";
+import { batchAfter, lastBatch, saveBatches } from "../../../storage/fixtures/batches.ts";
 import { OPTIONS } from "../../../storage/fixtures/options.ts";
 import { withTables } from "../../../storage/fixtures/tables.ts";
 import { allUp, applied, Recorder, raftError, startCluster, temporaryFolder } from "../../fixtures/cluster.ts";
@@ -132,7 +133,9 @@ describe("a verification", () => {
   async function store(count: number): Promise<string> {
     const path = join(temporaryFolder(), "store");
     const opened = await LmdbStore.open({ ...OPTIONS, path, durability: "process", gate: noGate });
-    appendSingles(opened, lastBatch(opened, 1), count);
+    const batches = [lastBatch(opened, 1)];
+    for (let at = 0; at < count; at++) batches.push(batchAfter(batches[at] as Batch));
+    for (let at = 1; at <= count; at += 1_000) saveBatches(opened, ...batches.slice(at, at + 1_000));
     await opened.close();
     return path;
   }
@@ -195,7 +198,7 @@ describe("a verification", () => {
 
 describe("stores with flipped bits", () => {
   it("neither crash the app nor cause wrong answers, and the majority continues", async () => {
-    const figures = await flippedBits({ times: 2, seed: soakSeed(), dist: false });
+    const figures = await flippedBits({ times: isSoak() ? 2 : 1, seed: soakSeed(), dist: false });
     expect(Object.keys(figures)).toHaveLength(3);
   });
 });
