@@ -26,6 +26,8 @@ import { allUp, applied, PATIENT, raftError, startCluster, startPatient, tempora
 import { SmallDisk, whyNoSmallDisk } from "./fixtures/small-disk.ts";
 
 const COUNTER = new URL("../../examples/counter-machine.ts", import.meta.url);
+/** The cheapest cluster. A verification would start a process for each restored one. */
+const ONE = { peers: 1, verify: false } as const;
 
 async function snapshots(supervisor: Supervisor): Promise<void> {
   const { index } = await supervisor
@@ -102,7 +104,7 @@ describe("a cluster that was restored from a backup", () => {
 
   it.each([
     ["a durable map", { machine: durableKeyValueMap }],
-    ["a map in memory", {}],
+    ["a map in memory", ONE],
   ])("has the state of %s, with long values", async (_, options) => {
     const folder = temporaryFolder();
     const old = await startCluster({ ...options, directory: join(folder, "old") });
@@ -119,7 +121,7 @@ describe("a cluster that was restored from a backup", () => {
 
   it("has the state of a custom state machine, whose module the backup names", async () => {
     const folder = temporaryFolder();
-    const old = await startCluster({ machine: COUNTER, directory: join(folder, "old") });
+    const old = await startCluster({ ...ONE, machine: COUNTER, directory: join(folder, "old") });
     for (const add of [1, 20]) await old.propose({ add });
     for (const peer of old.peers) {
       await applied(peer, 3);
@@ -129,14 +131,14 @@ describe("a cluster that was restored from a backup", () => {
     await old.backup(join(folder, "backup"));
     const { backup: header } = await restore(join(folder, "backup"), join(folder, "new"));
     expect(header).toMatchObject({ machine: COUNTER.href, state: { version: 1 } });
-    const supervisor = await startCluster({ machine: COUNTER, directory: join(folder, "new") });
+    const supervisor = await startCluster({ ...ONE, machine: COUNTER, directory: join(folder, "new") });
     expect(await supervisor.query("total")).toBe(321);
   });
 
   it("draws the random numbers again that clients received, and others than the old cluster from then on", async () => {
     const folder = temporaryFolder();
     const machine = new URL("./fixtures/draws.ts", import.meta.url);
-    const start = (name: string) => startCluster({ machine, directory: join(folder, name), snapshotEvery: 0 });
+    const start = (name: string) => startCluster({ ...ONE, machine, directory: join(folder, name), snapshotEvery: 0 });
     const draw = async (cluster: Supervisor) => (await cluster.propose<number>("draw", PATIENT)).result;
     const old = await start("old");
     const told = [await draw(old), await draw(old)];

@@ -9,7 +9,8 @@ import { allUp, PATIENT, raftError, startCluster, temporaryFolder } from "../act
 import { compiled } from "../built/compiled.ts";
 import { forgetCode, kill } from "./fixtures/releases.ts";
 
-const ONE = { peers: 1 } as const;
+/** The cheapest cluster. A verification would start a process at each restart. */
+const ONE = { peers: 1, verify: false } as const;
 
 /** The commands of such a run stay to be replayed, however long it is idle. */
 const NO_SNAPSHOTS = { snapshotEvery: 0 } as const;

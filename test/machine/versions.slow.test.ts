@@ -8,7 +8,8 @@ import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, forgetCode, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
 
-const ONE = { peers: 1 } as const;
+/** The cheapest cluster. A verification would start a process at each restart. */
+const ONE = { peers: 1, verify: false } as const;
 
 /** A directory in which a release has accepted these payments, and was killed before any snapshot. It lacks their code. */
 async function killedAfter(release: Release, payments: number[], options = {}): Promise<string> {
@@ -70,9 +71,9 @@ describe("a migration", () => {
   const next = { durable: true, version: 2 };
 
   /** A directory in which version 1 has accepted a payment, and has taken a snapshot. */
-  async function snapshotted(): Promise<string> {
+  async function snapshotted(options = {}): Promise<string> {
     const directory = temporaryFolder();
-    const first = await deploy(directory, { durable: true, version: 1 });
+    const first = await deploy(directory, { durable: true, version: 1 }, options);
     await pay(first, 100);
     await first.snapshot(PATIENT);
     await first.stop();
@@ -93,16 +94,20 @@ describe("a migration", () => {
     expect(third.warnings).toEqual([]);
   });
 
-  test.each(["fatal", "endless"] as const)(
-    "that is %s fails the start, and the old release goes on",
-    async (migration) => {
-      const directory = await snapshotted();
-      const restarting = { restart: { backoffMs: [1, 1] }, stuckMs: migration === "endless" ? 200 : 0 } as const;
-      expect((await raftError(deploy(directory, { ...next, migration }, restarting))).code).toBe("ERR_GIVEN_UP");
-      const back = await deploy(directory, { durable: true, version: 1, appliesSince: 1 });
-      expect(await balanceOf(back)).toMatchObject({ total: 99, migrations: [] });
-    },
-  );
+  test.each([
+    ["fatal", {}],
+    ["endless", ONE],
+  ] as const)("that is %s fails the start, and the old release goes on", async (migration, options) => {
+    const directory = await snapshotted(options);
+    const restarting = {
+      ...options,
+      restart: { backoffMs: [1, 1] },
+      stuckMs: migration === "endless" ? 200 : 0,
+    } as const;
+    expect((await raftError(deploy(directory, { ...next, migration }, restarting))).code).toBe("ERR_GIVEN_UP");
+    const back = await deploy(directory, { durable: true, version: 1, appliesSince: 1 }, options);
+    expect(await balanceOf(back)).toMatchObject({ total: 99, migrations: [] });
+  });
 
   test.each([
     ["sound", ["sound", "sound", "sound"]],
