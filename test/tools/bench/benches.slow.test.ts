@@ -9,12 +9,12 @@ import { UsageError } from "../../../src/tools/text/usage-error.ts";
 import { folder, LONG_MS, run, signal } from "./run-benches.ts";
 
 const SMALLEST: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  throughput: { seconds: "0.1", "warm-up": "0.1", outstanding: "2", durability: "process" },
-  limit: { seconds: "0.05", "warm-up": "0.05", outstanding: "2" },
-  latency: { seconds: "0.1", "warm-up": "0.1", rate: "100", "state-mb": "0.01" },
+  throughput: { peers: "1", seconds: "0.1", "warm-up": "0.1", outstanding: "2", durability: "process" },
+  limit: { peers: "2", seconds: "0.05", "warm-up": "0.05", outstanding: "2" },
+  latency: { peers: "1", seconds: "0.1", "warm-up": "0.1", rate: "100", "state-mb": "0.01" },
   reads: { seconds: "0.05", "warm-up": "0.05", outstanding: "2", ways: "followers,mixed" },
   mix: { seconds: "0.05", "warm-up": "0.05", outstanding: "2", keys: "10", loads: "zipf,unseen" },
-  sequential: { appends: "5", "snapshot-every": "0", durability: "process" },
+  sequential: { peers: "1", appends: "5", "snapshot-every": "0", durability: "process" },
   failover: { faults: "crash,pause,partition,transfer", trials: "1", "election-ms": "50" },
   nemesis: { faults: "crash", rate: "50" },
   recovery: {
@@ -28,6 +28,8 @@ const SMALLEST: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     machine: "memory",
   },
   growth: {
+    // The other two parts have tests of their own.
+    parts: "log,peers,clients,idle",
     seconds: "0.05",
     "warm-up": "0.05",
     entries: "100",
@@ -49,40 +51,37 @@ const LINES: Readonly<Record<string, number>> = {
   failover: 4,
   nemesis: 3,
   recovery: 7,
-  growth: 6,
+  growth: 4,
 };
+
+/** Runs a benchmark at its smallest size, and checks what all results have in common. */
+async function resultsOf(name: string, lines = LINES[name], flags = {}) {
+  const benches = BENCHES.filter((bench) => bench.name === name);
+  const { document, failed, printed } = await run(benches, { ...SMALLEST[name], ...flags });
+  expect(document.skipped).toEqual([]);
+  expect(failed).toBe(0);
+  expect(document.results).toHaveLength(lines ?? 0);
+  for (const result of document.results) {
+    expect(result.bench).toBe(name);
+    expect(Object.keys(result.figures)).not.toEqual([]);
+    for (const [figure, { runs, samples }] of Object.entries(result.figures)) {
+      expect(runs).not.toEqual([]);
+      if (/\bp\d\d/.test(figure)) expect(samples, figure).toBeGreaterThan(0);
+    }
+  }
+  expect(printed).toContain(`${name}: `);
+  expect(JSON.parse(JSON.stringify(document)).machine.versions).toMatchObject({ node: process.version });
+  return document.results;
+}
 
 describe("every benchmark runs at its smallest size", { timeout: LONG_MS }, () => {
   test.each(Object.keys(SMALLEST))("%s", async (name) => {
-    const benches = BENCHES.filter((bench) => bench.name === name);
-    const { document, failed, printed } = await run(benches, SMALLEST[name] ?? {});
-    expect(document.skipped).toEqual([]);
-    expect(failed).toBe(0);
-    expect(document.results).toHaveLength(LINES[name] ?? 0);
-    for (const result of document.results) {
-      expect(result.bench).toBe(name);
-      expect(Object.keys(result.figures)).not.toEqual([]);
-      for (const [figure, { runs, samples }] of Object.entries(result.figures)) {
-        expect(runs).not.toEqual([]);
-        if (/\bp\d\d/.test(figure)) expect(samples, figure).toBeGreaterThan(0);
-      }
-    }
-    expect(printed).toContain(`${name}: `);
-    expect(JSON.parse(JSON.stringify(document)).machine.versions).toMatchObject({ node: process.version });
+    await resultsOf(name);
   });
 
   test("growth, which compares larger sizes with the smallest one", async () => {
-    const growth = BENCHES.filter(({ name }) => name === "growth");
-    const options = {
-      seconds: "0.05",
-      "warm-up": "0.05",
-      parts: "state",
-      keys: "20,10",
-      machine: "memory",
-      outstanding: "2",
-    };
-    const { document } = await run(growth, options);
-    const ratios = document.results.map(({ parameters, figures }) => [
+    const results = await resultsOf("growth", 2, { parts: "state", keys: "20,10", machine: "memory" });
+    const ratios = results.map(({ parameters, figures }) => [
       parameters["size"],
       figures["CPU × that of 10"]?.runs.length,
       figures["commits × those of 10"]?.runs.length,
@@ -94,10 +93,9 @@ describe("every benchmark runs at its smallest size", { timeout: LONG_MS }, () =
   });
 
   test("growth, whose run of accounts lasts until each peer has taken two snapshots", async () => {
-    const growth = BENCHES.filter(({ name }) => name === "growth");
-    const times = { seconds: "0.05", "warm-up": "0.05", "max-seconds": "100" };
-    const { document } = await run(growth, { ...times, parts: "accounts", accounts: "10", durability: "process" });
-    const figures = document.results[0]?.figures ?? {};
+    const flags = { parts: "accounts", "max-seconds": "100", outstanding: "1000", durability: "process" };
+    const [result] = await resultsOf("growth", 1, flags);
+    const figures = result?.figures ?? {};
     expect(figures["snapshots"]?.median).toBeGreaterThanOrEqual(2);
     expect(figures["failed"]?.median).toBe(0);
     for (const name of ["commits/s", "max ms", "stop ms", "start ms"]) {
