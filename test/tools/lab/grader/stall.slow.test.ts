@@ -2,6 +2,7 @@ import type { AppendEntriesArgs, Environment } from "flotilla/testing";
 import { describe, expect, test } from "vitest";
 import { tests } from "../../../../src/tools/lab/grader/tests.ts";
 import type { SolutionClass } from "../../../../src/tools/testing/lab-solution.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { edited } from "./fixtures/edited.ts";
 import Plain from "./fixtures/plain.ts";
 
@@ -55,7 +56,7 @@ function retryingAfter(ms: number, Class: typeof Plain) {
   };
 }
 
-describe.each([1, 2])("the diagnosis of a stall, with seed %i", (seed) => {
+describe.each(isSoak() ? [1, 2] : [1])("the diagnosis of a stall, with seed %i", (seed) => {
   async function failureOf(name: string, Class: SolutionClass) {
     const trial = await tests.find((one) => one.name === name)?.grade(seed, (sandbox) => sandbox.run(Class));
     expect(trial).toBeDefined();
@@ -97,13 +98,20 @@ describe.each([1, 2])("the diagnosis of a stall, with seed %i", (seed) => {
   });
 });
 
-async function failuresOf(name: string, edits: Parameters<typeof edited>[0], seeds: number): Promise<string[]> {
+/** @param enough the text of a failure after which only the soak tries the remaining seeds. */
+async function failuresOf(
+  name: string,
+  edits: Parameters<typeof edited>[0],
+  seeds: number,
+  enough?: string,
+): Promise<string[]> {
   const test = tests.find((one) => one.name === name);
   const Class = edited(edits)();
   const failures: string[] = [];
   for (let seed = 1; seed <= seeds; seed++) {
     const { failure } = (await test?.grade(seed, (sandbox) => sandbox.run(Class))) ?? {};
     if (failure !== undefined) failures.push(`${failure.rule}\n${failure.message}`);
+    if (!isSoak() && enough !== undefined && failures.at(-1)?.includes(enough)) break;
   }
   expect(failures.length).toBeGreaterThan(0);
   return failures;
@@ -125,7 +133,7 @@ test("an old leader that awaits its heartbeats is not blamed for its votes", asy
 });
 
 test("a test that reaches its time limit names the leader that waits, the peers and the step", async () => {
-  const failures = await failuresOf("SnapshotInstallUnreliable3D", AWAITS_HEARTBEATS, 8);
+  const failures = await failuresOf("SnapshotInstallUnreliable3D", AWAITS_HEARTBEATS, 8, "did not finish");
   expect(failures.some((text) => text.includes("did not finish in 120 seconds"))).toBe(true);
   for (const text of failures) expect(text).toMatch(/led term.* was open\..*peer 2: .*The test's step/s);
 });
@@ -136,7 +144,8 @@ test("a leader with rare heartbeats is not said to wait", async () => {
     ["ELECTION_MS = 300", "ELECTION_MS = 1500"],
     ["this.commit(Math.min(args.leaderCommit,", "if (args.term < 3) $&"],
   ] as const;
-  for (const text of await failuresOf("Figure8Unreliable3C", edits, 3)) expect(text).not.toContain("was open");
+  for (const text of await failuresOf("Figure8Unreliable3C", edits, isSoak() ? 3 : 1))
+    expect(text).not.toContain("was open");
 });
 
 const ASKS = "for (const peer of this.others) void this.askForVote(peer);";
@@ -174,6 +183,7 @@ test.each(["return this.replicate(peer);", ""])(
         `this.nextIndex[peer] = Math.max(1, this.nextIndex[peer] - 1); ${retry} return;`,
       ],
     ] as const;
-    for (const text of await failuresOf("Figure8Unreliable3C", edits, 4)) expect(text).toContain("one entry at a time");
+    for (const text of await failuresOf("Figure8Unreliable3C", edits, 4, "one entry at a time"))
+      expect(text).toContain("one entry at a time");
   },
 );
