@@ -3,11 +3,14 @@ import { once } from "node:events";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { transformSync } from "esbuild";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { command } from "../../../built/command.ts";
 import { project } from "./project.ts";
 
 const PLAIN = await readFile(fileURLToPath(new URL("fixtures/plain.ts", import.meta.url)), "utf8");
+/** It loads without tsx. */
+const PLAIN_JS = transformSync(PLAIN, { loader: "ts" }).code;
 const VOTE = "requestVote(args: RequestVoteArgs) {";
 const TYPO = "export const first = 1;\nconst second = ;\n";
 
@@ -28,9 +31,9 @@ describe("grading a class", { timeout: 120_000 }, () => {
       import { Worker } from "node:worker_threads";
       new Worker("setInterval(() => {}, 1000)", { eval: true }).unref();
       writeSync(2, "threads " + readdirSync("/proc/self/task").length + "\\n");`;
-    const { lab } = await project({ "raft.mts": `${starts}\n${PLAIN}` });
+    const { lab } = await project({ "raft.mjs": `${starts}\n${PLAIN_JS}` });
     const times = 30 * (await import("node:os")).availableParallelism();
-    const { err } = await lab("--raft", "raft.mts", "OneVote3A", "--times", String(times));
+    const { err } = await lab("--raft", "raft.mjs", "OneVote3A", "--times", String(times));
     const counts = Array.from(err.matchAll(/threads (\d+)/g), ([, count]) => Number(count));
     expect(counts).toHaveLength(times);
     expect(Math.max(...counts) - Math.min(...counts)).toBeLessThan(times / 2);
@@ -41,8 +44,8 @@ describe("grading a class", { timeout: 120_000 }, () => {
     ["SIGTERM", [143, null]],
     ["SIGKILL", [null, "SIGKILL"]],
   ] as const)("%s ends --json and its child process", async (signal, exit) => {
-    const { cwd } = await project({ "raft.mts": PLAIN });
-    const child = spawn(process.execPath, [command(), "lab", "--raft", "raft.mts", "--times", "1000", "--json"], {
+    const { cwd } = await project({ "raft.mjs": PLAIN_JS });
+    const child = spawn(process.execPath, [command(), "lab", "--raft", "raft.mjs", "--times", "1000", "--json"], {
       cwd,
     });
     onTestFinished(() => void child.kill("SIGKILL"));
@@ -54,16 +57,16 @@ describe("grading a class", { timeout: 120_000 }, () => {
   });
 
   test("--fail-fast stops at the first failure, and --json-file writes beside the table", async () => {
-    const { cwd, lab } = await project({ "raft.mts": PLAIN.replace("|| !isFree", "") });
+    const { cwd, lab } = await project({ "raft.mjs": PLAIN_JS.replace("|| !isFree", "") });
     const args = ["GrantVote3A", "OneVote3A", "Search3B", "--times", "2", "--fail-fast", "--json-file", "grade.json"];
-    const { code, out } = await lab("--raft", "raft.mts", ...args);
+    const { code, out } = await lab("--raft", "raft.mjs", ...args);
     expect(out).toMatch(/OneVote3A +0\/1.*Not run after the first failure: 1\./s);
     const figures = JSON.parse(await readFile(join(cwd, "grade.json"), "utf8"));
     expect([code, ...namesOf(figures)]).toEqual([1, "GrantVote3A passed 2", "OneVote3A failed 1", "Search3B failed 0"]);
 
     expect((await lab("--raft", "missing.mts", ...args)).code).toBe(2);
     expect(await readFile(join(cwd, "grade.json"), "utf8")).toBe("");
-    expect((await lab("--raft", "raft.mts", "--json-file", "./raft.mts")).err).toContain("is the solution");
+    expect((await lab("--raft", "raft.mjs", "--json-file", "./raft.mjs")).err).toContain("is the solution");
   });
 
   test("with --json, an endless loop shows its line, and ends only its part", async () => {
@@ -91,7 +94,8 @@ describe("grading a class", { timeout: 120_000 }, () => {
       "open.mjs": "export default class {\n",
       "imports-ts.mts": 'import "./typed.ts";',
     });
-    const { code, err } = await lab(flag, entry);
+    // A single test needs only one thread.
+    const { code, err } = await lab(flag, entry, flag === "--kv" ? "Basic4A" : "OneVote3A");
     expect(err).toContain(`${file}:2`);
     expect(code).toBe(2);
   });
