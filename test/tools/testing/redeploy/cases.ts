@@ -30,15 +30,19 @@ async function statesOf(cluster: TestCluster): Promise<string[]> {
   return statuses.map(({ state }) => state);
 }
 
-/** Deposits, and waits until all three peers have applied that. */
+/** Deposits, and waits until all peers have applied that. */
 async function depositOnAll(cluster: TestCluster, amount: number): Promise<void> {
-  await cluster.wait((await deposit(cluster, amount)).index, 3);
+  await cluster.wait((await deposit(cluster, amount)).index, cluster.peers.length);
 }
 
+/** @param fewPeers the size of the cluster in those cases that do not depend on it. */
 export function redeploys(
   start: (options: ClusterOptions) => Promise<TestCluster>,
   { wallet, till }: ReturnType<typeof machinesOf>,
+  fewPeers = 3,
 ): void {
+  const startSmall = (options: ClusterOptions) => start({ ...options, peers: fewPeers });
+
   describe("the rules of a deploy", () => {
     it("a clean stop leaves nothing to replay, so any code may follow", async () => {
       await using cluster = await start({ machine: wallet() });
@@ -51,7 +55,7 @@ export function redeploys(
     });
 
     it("after a restore only a machine that keeps the old rules starts, and the previous one still does", async () => {
-      await using cluster = await start({ machine: wallet() });
+      await using cluster = await startSmall({ machine: wallet() });
       await depositOnAll(cluster, 10);
       await expect(cluster.redeploy(wallet({ fee: 1 }), RESTORED)).rejects.toMatchObject(
         refusal(/options .* changed.*no copy of it, as after a restore/),
@@ -71,7 +75,7 @@ export function redeploys(
     });
 
     it("the way out of a refusal works: the previous machine, and a clean stop", async () => {
-      await using cluster = await start({ machine: wallet() });
+      await using cluster = await startSmall({ machine: wallet() });
       await depositOnAll(cluster, 10);
       await expect(cluster.redeploy(wallet({ version: 2 }), RESTORED)).rejects.toMatchObject(refusal(/appliesSince/));
       await cluster.redeploy(wallet());
@@ -80,7 +84,7 @@ export function redeploys(
     });
 
     it("with snapshotEvery: 0 a clean stop takes no snapshot, and checkReplay: false accepts other code", async () => {
-      await using cluster = await start({ machine: wallet(), snapshotEvery: 0, checkReplay: false });
+      await using cluster = await startSmall({ machine: wallet(), snapshotEvery: 0, checkReplay: false });
       await deposit(cluster, 10);
       await cluster.redeploy(wallet({ fee: 1 }));
       expect(await totalOf(cluster)).toBe(9);
@@ -93,7 +97,7 @@ export function redeploys(
       const lines: string[] = [];
       const log = (line: string) => void lines.push(line);
       const logger = { debug() {}, info() {}, warn: log, error: log };
-      await using cluster = await start({ machine: wallet(), logger });
+      await using cluster = await startSmall({ machine: wallet(), logger });
       await depositOnAll(cluster, 10);
       await cluster.redeploy(wallet({ fee: 1 }), { ...KILL, checkReplay: false });
       expect(await totalOf(cluster)).toBe(9);
@@ -103,7 +107,7 @@ export function redeploys(
     });
 
     it("compareResults: false does not relax them", async () => {
-      await using cluster = await start({ machine: wallet(), compareResults: false });
+      await using cluster = await startSmall({ machine: wallet(), compareResults: false });
       await depositOnAll(cluster, 10);
       await expect(cluster.redeploy(wallet({ fee: 1 }), RESTORED)).rejects.toMatchObject(refusal(/options .* changed/));
     });
@@ -127,7 +131,7 @@ export function redeploys(
     });
 
     it("rejects if migrate throws, and the previous machine starts again", async () => {
-      await using cluster = await start({ machine: till() });
+      await using cluster = await startSmall({ machine: till() });
       await deposit(cluster, 5);
       await expect(cluster.redeploy(till({ version: 2, cannotMigrate: true }))).rejects.toThrow("no such column");
       await cluster.redeploy(till());
@@ -135,7 +139,7 @@ export function redeploys(
     });
 
     it("rejects a machine that cannot restore, cannot be loaded, or is of another kind", async () => {
-      await using cluster = await start({ machine: wallet() });
+      await using cluster = await startSmall({ machine: wallet() });
       await deposit(cluster, 10);
       await expect(cluster.redeploy(wallet({ cannotRestore: true }))).rejects.toThrow("unknown format");
       await expect(cluster.redeploy(new URL("fixtures/missing.js", import.meta.url))).rejects.toMatchObject(
@@ -160,7 +164,7 @@ export function redeploys(
     });
 
     it("a refusal that needs no replay changes nothing, and the next deploy still finds the previous machine", async () => {
-      await using cluster = await start({ machine: wallet({ version: 2 }) });
+      await using cluster = await startSmall({ machine: wallet({ version: 2 }) });
       await depositOnAll(cluster, 10);
       await expect(cluster.redeploy(wallet({ version: 1 }), KILL)).rejects.toMatchObject(refusal(/version 2/));
       await expect(cluster.redeploy(undefined)).rejects.toMatchObject({ code: "ERR_MACHINE_MODULE" });
@@ -171,7 +175,7 @@ export function redeploys(
     });
 
     it("the machine that wrote the log runs, and not a later one that has only replayed it", async () => {
-      await using cluster = await start({ machine: wallet() });
+      await using cluster = await startSmall({ machine: wallet() });
       await depositOnAll(cluster, 10);
       await cluster.redeploy(wallet({ version: 2, appliesSince: 1, isVerbose: true }), RESTORED);
       await cluster.redeploy(wallet({ version: 3, limit: 6 }), KILL);
@@ -222,7 +226,7 @@ export function redeploys(
     const failure = (message: RegExp) => ({ name: "LabError", message: expect.stringMatching(message) });
 
     it("must not throw if it has succeeded, also after a refused deploy", async () => {
-      await using cluster = await start({ machine: wallet() });
+      await using cluster = await startSmall({ machine: wallet() });
       await depositOnAll(cluster, 8);
       await expect(cluster.redeploy(wallet({ version: 2 }), RESTORED)).rejects.toMatchObject(refusal(/appliesSince/));
       await expect(cluster.redeploy(wallet({ ...NEXT, limit: 6 }), RESTORED)).rejects.toMatchObject(
@@ -231,7 +235,7 @@ export function redeploys(
     });
 
     it("must throw if it has thrown, in a durable machine too", async () => {
-      await using cluster = await start({ machine: till({ limit: 6 }) });
+      await using cluster = await startSmall({ machine: till({ limit: 6 }) });
       await expect(deposit(cluster, 8)).rejects.toThrow("more than 6");
       await expect(cluster.redeploy(till({ version: 2 }), RESTORED)).rejects.toMatchObject(
         failure(/command 8 .*threw RangeError: 'more than 6'.*returned undefined/s),
@@ -239,7 +243,7 @@ export function redeploys(
     });
 
     it("may have another result or error, whichever releases lie between", async () => {
-      await using cluster = await start({ machine: wallet({ limit: 6 }) });
+      await using cluster = await startSmall({ machine: wallet({ limit: 6 }) });
       await expect(deposit(cluster, 8)).rejects.toThrow("more than 6");
       await depositOnAll(cluster, 5);
       const verbose = wallet({ ...NEXT, limit: 7, isVerbose: true });
@@ -248,7 +252,7 @@ export function redeploys(
     });
 
     it("is not checked with checkReplay: false", async () => {
-      await using cluster = await start({ machine: wallet(), checkReplay: false });
+      await using cluster = await startSmall({ machine: wallet(), checkReplay: false });
       await depositOnAll(cluster, 8);
       await cluster.redeploy(wallet({ ...NEXT, limit: 6 }), KILL);
       expect((await deposit(cluster, 1)).result).toBe(1);
@@ -313,7 +317,7 @@ export function redeploys(
     });
 
     it("the map and its client survive a kill, and another machine's commands are not checked as the map's", async () => {
-      await using cluster = await start({});
+      await using cluster = await startSmall({});
       await cluster.redeploy(wallet());
       await expect(cluster.query("total", PATIENT)).resolves.toBe(0);
       await cluster.redeploy(undefined);

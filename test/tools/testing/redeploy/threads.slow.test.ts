@@ -5,6 +5,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { spawnCluster } from "../../../../src/tools/testing/index.ts";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { compiled } from "../../../built/compiled.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { useReusedThreads } from "../../../built/thread.ts";
 import { KILL, machinesOf, PATIENT, redeploys } from "./cases.ts";
 
@@ -12,8 +13,11 @@ import { KILL, machinesOf, PATIENT, redeploys } from "./cases.ts";
 const machines = machinesOf((file) => compiled(`test/tools/testing/redeploy/fixtures/${file}`));
 const { wallet, till } = machines;
 
+/** For the cases that are not about replication. */
+const peers = isSoak() ? 3 : 1;
+
 useReusedThreads();
-redeploys(spawnCluster, machines);
+redeploys(spawnCluster, machines, peers);
 
 it("keeps the members that have changed, and ends a procedure that is in progress", async () => {
   await using cluster = await spawnCluster({ machine: till() });
@@ -53,7 +57,7 @@ it("replays with the previous machine's modules, although its file and an import
 it("loads a previous machine again whose module is no file", async () => {
   const withFee = (fee: number) =>
     new URL(`data:text/javascript,export default class { state = 0; apply(n) { return (this.state += n - ${fee}); } }`);
-  await using cluster = await spawnCluster({ machine: withFee(1) });
+  await using cluster = await spawnCluster({ machine: withFee(1), peers });
   await cluster.session().propose(10, PATIENT);
   await cluster.redeploy(withFee(2), KILL);
   expect((await cluster.session().propose(10, PATIENT)).result).toBe(17);
@@ -64,14 +68,14 @@ it("refuses to replay with an edited file, if the previous machine's modules are
   const source = `import fee from "${fee}"; export default class { state = 0; apply(n) { return (this.state += n - fee); } }`;
   const machine = new URL(`data:text/javascript,${encodeURIComponent(source)}`);
   writeFileSync(fee, "export default 1;");
-  await using cluster = await spawnCluster({ machine, reuseThreads: false });
-  await cluster.wait((await cluster.session().propose(10, PATIENT)).index, 3);
+  await using cluster = await spawnCluster({ machine, peers, reuseThreads: false });
+  await cluster.wait((await cluster.session().propose(10, PATIENT)).index, peers);
   writeFileSync(fee, "export default 2;");
   await expect(cluster.redeploy(machine, KILL)).rejects.toThrow(/cannot apply its last commands: .* was edited/);
 });
 
 it("starts a thread for each peer, but none for the supervisor", async () => {
-  await using cluster = await spawnCluster({ machine: wallet(), reuseThreads: false });
+  await using cluster = await spawnCluster({ machine: wallet(), peers, reuseThreads: false });
   // The event reports only the threads that this thread starts.
   const onWorker = vi.fn();
   process.on("worker", onWorker);
