@@ -78,7 +78,7 @@ it("leaves the counts and the results of passing clusters as they are", async ()
       soloCalls,
       longestSoloRun: _,
       ...report
-    } = await reportOf({ ...HERE, forMs: 500, machine: holds({}), solo, onResult });
+    } = await reportOf({ ...HERE, forMs: 500, peers: 2, machine: holds({}), solo, onResult });
     return { soloCalls, rest: { report, hashes } };
   };
   const [both, clusters, alone] = [await run(), await run(false), await run(true)];
@@ -99,7 +99,10 @@ it("does not call check, and warns of that unless a cluster does", async () => {
   const warnings = [expect.stringContaining("simulation.check was never called")];
   expect(await reportOf({ ...HERE, machine, solo: true })).toMatchObject({ failures: [], warnings });
   const passing = holds({ members: "check() {}" });
-  expect(await reportOf({ ...HERE, forMs: 500, machine: passing })).toMatchObject({ failures: [], warnings: [] });
+  expect(await reportOf({ ...HERE, seeds: [1, 1], forMs: 500, peers: 1, machine: passing })).toMatchObject({
+    failures: [],
+    warnings: [],
+  });
 });
 
 it("applies the model", async () => {
@@ -120,7 +123,7 @@ it.each(["invariants: () => 'no'", "invariant: 'no'", "invariant: (one, other) =
 
 it.each([true, false])("warns once of a TypeError, with its command and its stack, with solo: %s", async (solo) => {
   const machine = holds({ release: "if (id % 2) undefined[id]" });
-  const { failures, warnings } = await reportOf({ ...HERE, forMs: 1_000, machine, solo });
+  const { failures, warnings } = await reportOf({ ...HERE, seeds: [1, 2], forMs: 1_000, peers: 2, machine, solo });
   const warning = /^the command \{ op: 'release', id: \d+ \} threw TypeError: Cannot read.*\n +at \S*apply .*$/;
   expect([failures, warnings]).toEqual([[], [expect.stringMatching(warning)]]);
 });
