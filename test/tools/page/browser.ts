@@ -35,6 +35,7 @@ export class Browser implements AsyncDisposable {
   readonly #profile: string;
   readonly #waiting = new Map<number, { resolve(result: unknown): void; reject(error: Error): void }>();
   readonly #listeners = new Set<(reply: Reply) => void>();
+  readonly #tabs: string[] = [];
   #lastId = 0;
 
   private constructor(process: ChildProcess, profile: string) {
@@ -59,6 +60,9 @@ export class Browser implements AsyncDisposable {
       "--disable-gpu",
       "--remote-debugging-pipe",
       "--disable-dev-shm-usage",
+      "--disable-background-networking",
+      "--disable-component-update",
+      "--disable-extensions",
     ];
     const process = spawn(CHROMIUM ?? "chromium", [...flags, `--user-data-dir=${profile}`, "about:blank"], {
       stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
@@ -69,10 +73,16 @@ export class Browser implements AsyncDisposable {
   /** Opens an address in a new tab, and waits until it is loaded. */
   async open(url: string, options: TabOptions = {}): Promise<Tab> {
     const { targetId } = await this.send<{ targetId: string }>("Target.createTarget", { url: "about:blank" });
+    this.#tabs.push(targetId);
     const attached = await this.send<{ sessionId: string }>("Target.attachToTarget", { targetId, flatten: true });
     const tab = new Tab(this, attached.sessionId);
     await tab.load(url, options);
     return tab;
+  }
+
+  /** Closes all tabs that were opened. Otherwise their pages go on drawing and reconnecting. */
+  async closeTabs(): Promise<void> {
+    await Promise.all(this.#tabs.splice(0).map((targetId) => this.send("Target.closeTarget", { targetId })));
   }
 
   send<Result>(method: string, params: unknown, sessionId?: string): Promise<Result> {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { SupervisorOptions } from "../../../src/cluster/options/supervisor-options.ts";
 import { openPage, type PageOptions } from "../../../src/tools/page/index.ts";
@@ -32,6 +32,7 @@ describe.skipIf(CHROMIUM === undefined)("the equivalent test", () => {
   beforeAll(async () => {
     [browser, project] = await Promise.all([Browser.start(), makeProject()]);
   });
+  afterEach(() => browser.closeTabs());
   afterAll(() => Promise.all([browser[Symbol.asyncDispose](), project[Symbol.asyncDispose]()]));
 
   async function look(options: SupervisorOptions, pageOptions: (supervisor: Supervisor) => PageOptions = () => ({})) {

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import { withLogs } from "../../../src/cli/demo/logs.ts";
 import { run } from "../../../src/cli/demo/run.ts";
@@ -36,6 +36,7 @@ describe.skipIf(CHROMIUM === undefined)("the page in a browser", () => {
   beforeAll(async () => {
     browser = await Browser.start();
   });
+  afterEach(() => browser.closeTabs());
   afterAll(() => browser[Symbol.asyncDispose]());
 
   async function look(options: SupervisorOptions, how: TabOptions = {}): Promise<{ supervisor: Supervisor; tab: Tab }> {
