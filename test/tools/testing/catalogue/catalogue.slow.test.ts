@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { LabError, simulateCluster, spawnCluster, type TestCluster } from "../../../../src/tools/testing/index.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { reportOf } from "../fixtures/report-of.ts";
-import { type BUGS, type REFUSED, STYLES } from "./machines.ts";
+import { type BUGS, type REFUSED, STYLES } from "./fixtures/machines.ts";
 
-const module = new URL("./machines.ts", import.meta.url);
+const module = new URL("./fixtures/machines.ts", import.meta.url);
 
 const NONDETERMINISM = "The cause is nondeterminism";
 const SNAPSHOT = "The cause is the snapshot";
@@ -51,6 +52,8 @@ const REFUSALS: Record<keyof typeof REFUSED, string> = {
   "a Restoration that awaits": "Restoration.add of the state machine returned a promise",
 };
 const styles = Object.keys(STYLES);
+/** A correct style runs with the seeds from 7 up to this one. */
+const LAST_SEED = isSoak() ? 12 : 8;
 
 const machineOf = (variant: string) => ({ module, options: { variant } });
 
@@ -95,7 +98,7 @@ describe("simulate", { timeout: 120_000 }, () => {
   });
 
   it.each(styles)("passes %s", async (variant) => {
-    expect(await simulated(variant, 12)).toBeUndefined();
+    expect(await simulated(variant, LAST_SEED)).toBeUndefined();
   });
 });
 
@@ -109,7 +112,7 @@ describe("solo runs", () => {
   );
 
   it.each(styles)("pass %s", async (variant) => {
-    expect(await simulated(variant, 12, true)).toBeUndefined();
+    expect(await simulated(variant, LAST_SEED, true)).toBeUndefined();
   });
 });
 

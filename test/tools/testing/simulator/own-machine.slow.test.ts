@@ -2,11 +2,11 @@ import { fileURLToPath } from "node:url";
 import { expect, it, vi } from "vitest";
 import { simulateSeeds } from "../../../../src/cli/simulate/command.ts";
 import { durableKeyValueMap } from "../../../../src/cluster/kv/map/durable-key-value.ts";
-import type { Variant } from "../catalogue/machines.ts";
+import type { Variant } from "../catalogue/fixtures/machines.ts";
 import { reportOf } from "../fixtures/report-of.ts";
 
 const TOKENS = new URL("./fixtures/tokens.ts", import.meta.url);
-const CATALOGUE = new URL("../catalogue/machines.ts", import.meta.url);
+const CATALOGUE = new URL("../catalogue/fixtures/machines.ts", import.meta.url);
 const SHORT = { seeds: [1, 2], forMs: 1_500, threads: 0 } as const;
 
 const variantOf = (variant: Variant) => ({ module: CATALOGUE, options: { variant } });
