@@ -4,7 +4,7 @@ import type { AnyStateMachine } from "../../../../src/machine/state-machine.ts";
 import { drawPlan, type Plan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { runChecked } from "../../../../src/tools/testing/simulator/run-checked.ts";
 import { machineScenario } from "../../../../src/tools/testing/simulator/scenario.ts";
-import { seeds } from "../../../built/seed.ts";
+import { isSoak, seeds } from "../../../built/seed.ts";
 
 class Ledger {
   state = { sum: 0, entries: [] as number[] };
@@ -50,7 +50,7 @@ function observe(seed: number, peers: number, down = 0) {
   return { mostEncoding, hasLeaderEncoded, terms: term() - firstTerm, handovers: handedOver.size, oldestSnapshot };
 }
 
-describe.each(seeds(2))("without faults, and with seed %i", (seed) => {
+describe.each(seeds(isSoak() ? 2 : 1))("without faults, and with seed %i", (seed) => {
   it.each([
     [2, 0],
     [3, 0],
@@ -70,7 +70,7 @@ describe.each(seeds(2))("without faults, and with seed %i", (seed) => {
   });
 });
 
-it.each(seeds(30))("a large state passes all checks under faults, with seed %i", async (seed) => {
+it.each(seeds(isSoak() ? 30 : 10))("a large state passes all checks under faults, with seed %i", async (seed) => {
   const quiesce = seed % 2 === 0;
   const plan = drawPlan(seed, { forMs: 8_000, mayChange: true, quiesce });
   const large = { ...plan, large: plan.large ?? LARGE, snapshotEvery: 10 };

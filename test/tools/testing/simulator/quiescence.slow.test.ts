@@ -4,14 +4,14 @@ import { drawFailure } from "../../../../src/tools/testing/simulator/draw-failur
 import { drawPlan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { runPlan } from "../../../../src/tools/testing/simulator/run.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
-import { seeds } from "../../../built/seed.ts";
+import { isSoak, seeds } from "../../../built/seed.ts";
 import { reportOf } from "../fixtures/report-of.ts";
 
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
 const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
 
 describe("a simulated cluster that sleeps", () => {
-  it.each(seeds(8))("passes all checks with seed %i", async (seed) => {
+  it.each(seeds(isSoak() ? 8 : 3))("passes all checks with seed %i", async (seed) => {
     const { violation } = await runPlan(drawPlan(seed, { forMs: 15_000, mayChange: true, quiesce: true }), MAP);
     expect(violation).toBeUndefined();
   });
@@ -75,7 +75,7 @@ describe("the choice of sleep and deferral", () => {
       conformance,
       seeds: [1, 60],
       threads: 0,
-      maxFailures: 8,
+      maxFailures: isSoak() ? 8 : 4,
       solo: false,
       shrink: false,
     });

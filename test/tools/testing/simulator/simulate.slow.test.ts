@@ -5,6 +5,7 @@ import { investigate } from "../../../../src/tools/testing/simulator/investigate
 import { drawPlan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { runPlan } from "../../../../src/tools/testing/simulator/run.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { reportOf } from "../fixtures/report-of.ts";
 
 const DURABLE_TALLY = new URL("./fixtures/durable-tally.ts", import.meta.url);
@@ -29,8 +30,13 @@ describe("simulate", { timeout: 300_000 }, () => {
   it.each([
     // Many short runs cover more different cases than a few long ones, but some bugs need longer runs.
     { name: "always the same seeds", first: 1, count: 30, forMs: 3_000 },
-    { name: `seeds of this run, from ${FIRST} on`, first: FIRST, count: 100, forMs: 3_000 },
-    { name: `longer runs of this commit, from ${FIRST + 1_000} on`, first: FIRST + 1_000, count: 20, forMs: 8_000 },
+    { name: `seeds of this run, from ${FIRST + 30} on`, first: FIRST + 30, count: isSoak() ? 100 : 20, forMs: 3_000 },
+    {
+      name: `longer runs of this commit, from ${FIRST + 1_000} on`,
+      first: FIRST + 1_000,
+      count: isSoak() ? 20 : 6,
+      forMs: 8_000,
+    },
   ])("finds nothing wrong with $name", async ({ first, count, forMs }) => {
     const report = await reportOf({ seeds: [first, first + count - 1], forMs, shrink: false });
     expect(report.failures.map(({ replay, result }) => ({ replay, violation: result.violation }))).toEqual([]);
@@ -45,14 +51,18 @@ describe("simulate", { timeout: 300_000 }, () => {
   });
 
   it("finds nothing wrong with a correct state machine of one's own", async () => {
-    const report = await reportOf({ machine: TALLY, seeds: [1, 10], forMs: 10_000, threads: 0 });
+    const report = await reportOf({ machine: TALLY, seeds: [1, isSoak() ? 10 : 3], forMs: 10_000, threads: 0 });
     expect(report.failures).toEqual([]);
   });
 
   it("finds nothing wrong with a correct durable machine, but detects one whose results depend on a field", async () => {
-    const options = { seeds: [1, 15], forMs: 10_000, threads: 0, shrink: false } as const;
+    const options = { seeds: [1, isSoak() ? 15 : 4], forMs: 10_000, threads: 0, shrink: false } as const;
     expect((await reportOf({ ...options, machine: DURABLE_TALLY })).failures).toEqual([]);
-    const flawed = await reportOf({ ...options, machine: { module: DURABLE_TALLY, options: { flaw: true } } });
+    const flawed = await reportOf({
+      ...options,
+      seeds: [1, 15],
+      machine: { module: DURABLE_TALLY, options: { flaw: true } },
+    });
     expect(flawed.failures[0]?.result.violation?.check).toBe("equal results");
   });
 

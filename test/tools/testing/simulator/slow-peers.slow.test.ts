@@ -3,7 +3,7 @@ import { KeyValueMap } from "../../../../src/cluster/kv/map/key-value.ts";
 import { drawPlan, type Plan } from "../../../../src/tools/testing/simulator/plan.ts";
 import { runChecked } from "../../../../src/tools/testing/simulator/run-checked.ts";
 import { machineScenario } from "../../../../src/tools/testing/simulator/scenario.ts";
-import { seeds } from "../../../built/seed.ts";
+import { isSoak, seeds } from "../../../built/seed.ts";
 
 const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
 
@@ -25,11 +25,11 @@ function starve(seed: number, maxElectionBackoff: number, slow: "all" | "followe
 }
 
 describe.each(["all", "followers"] as const)("with slow peers (%s)", (slow) => {
-  it.each(seeds(2))("a fixed timeout keeps no leader, with seed %i", (seed) => {
+  it.each(seeds(isSoak() ? 2 : 1))("a fixed timeout keeps no leader, with seed %i", (seed) => {
     expect(starve(seed, 0, slow).terms).toBeGreaterThan(30);
   });
 
-  it.each(seeds(4))("the backoff keeps one, and ends with the stalls, with seed %i", (seed) => {
+  it.each(seeds(isSoak() ? 4 : 2))("the backoff keeps one, and ends with the stalls, with seed %i", (seed) => {
     const { world, terms, committed } = starve(seed, 5, slow);
     expect(terms).toBeLessThanOrEqual(12);
     expect(committed).toBeGreaterThan(50);
@@ -39,7 +39,7 @@ describe.each(["all", "followers"] as const)("with slow peers (%s)", (slow) => {
   });
 });
 
-it.each(seeds(12))("slow peers with backoff pass all checks under faults, with seed %i", async (seed) => {
+it.each(seeds(isSoak() ? 12 : 4))("slow peers pass all checks under faults, with seed %i", async (seed) => {
   const quiesce = seed % 2 === 0;
   const plan = drawPlan(seed, { forMs: 15_000, mayChange: true, quiesce });
   const slowDisks = Array.from({ length: plan.peers }, (_, victim) => {
