@@ -115,7 +115,7 @@ describe("flotilla lab --raft", { timeout: 120_000 }, () => {
     ["named.mjs", /export default class/],
   ])("%s cannot be loaded: exit code 2", async (file, expected) => {
     const { lab } = await project({ "syntax.mjs": "class {", "named.mjs": "export class Raft {}" });
-    expect(await lab("--raft", file, "3A")).toEqual({ code: 2, out: "", err: expect.stringMatching(expected) });
+    expect(await lab("--raft", file, ELECTION)).toEqual({ code: 2, out: "", err: expect.stringMatching(expected) });
   });
 
   test.each([
