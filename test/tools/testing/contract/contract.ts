@@ -10,8 +10,11 @@ const TICKETS = new URL("../fixtures/forgetful-tickets.ts", import.meta.url);
 /** The leader must change only when a case causes that, even on a busy machine. */
 const TIMING = { heartbeatMs: 250, electionMs: [1_000, 1_500] } as const;
 
-/** Defines the tests that every kind of `TestCluster` must pass. Most share one cluster. */
-export function describeContract(startCluster: Fixture["start"]): void {
+/**
+ * Defines the tests that every kind of `TestCluster` must pass. Most share one cluster.
+ * @param onlyPeers leaves out the members of the cluster and of its faults.
+ */
+export function describeContract(startCluster: Fixture["start"], { onlyPeers = false } = {}): void {
   let shared: TestCluster;
   beforeAll(async () => {
     shared = await startCluster({ machine: PROBE, ...TIMING });
@@ -32,9 +35,9 @@ export function describeContract(startCluster: Fixture["start"]): void {
     });
   }
 
-  describeMembers("cluster", CLUSTER);
+  if (!onlyPeers) describeMembers("cluster", CLUSTER);
   describeMembers("peer", PEER);
-  describeMembers("faults", FAULTS);
+  if (!onlyPeers) describeMembers("faults", FAULTS);
 
   test("a durable machine has its state after stop and start, which exposes a field that it has not stored", async () => {
     const cluster = await start({ machine: TICKETS, peers: 2 });
