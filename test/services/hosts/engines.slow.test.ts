@@ -1,12 +1,27 @@
-import { describe, expect, it, onTestFinished } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { Supervisor } from "../../../src/actors/app/supervisor.ts";
 import type { Engine } from "../../../src/cluster/client/engine.ts";
 import type { LaterWrites } from "../../../src/cluster/client/later-writes.ts";
 import { KvClient } from "../../../src/cluster/kv/client.ts";
-import { startEtcd } from "../../../src/services/etcd/index.ts";
+import { type Etcd, startEtcd } from "../../../src/services/etcd/index.ts";
 import { Host } from "../../../src/services/hosts/host.ts";
 import { PATIENT, raftError } from "../../actors/fixtures/cluster.ts";
 import { EtcdServers, hasEtcd } from "./etcd-servers.ts";
+
+/** The tests share the servers, each with a prefix of its own. */
+let ours: Etcd;
+let real: EtcdServers;
+let prefixes = 0;
+
+beforeAll(async () => {
+  ours = await startEtcd({ peers: 1 });
+  return () => ours.stop();
+});
+beforeAll(async () => {
+  if (!hasEtcd) return undefined;
+  real = await EtcdServers.start();
+  return () => real.stop();
+});
 
 /** Starts a state machine that is stopped after the test. @returns two ways to it, which may be the same. */
 const ENGINES: Readonly<Record<string, () => Promise<readonly [Engine, Engine]>>> = {
@@ -15,23 +30,14 @@ const ENGINES: Readonly<Record<string, () => Promise<readonly [Engine, Engine]>>
     onTestFinished(() => supervisor.stop());
     return [supervisor, supervisor];
   },
-  async "hosts that share flotilla's etcd"() {
-    const etcd = await startEtcd({ peers: 1 });
-    onTestFinished(() => etcd.stop());
-    return twoHosts(etcd.hosts);
-  },
-  ...(hasEtcd && {
-    async "hosts that share an etcd of three members"() {
-      const etcd = await EtcdServers.start();
-      onTestFinished(() => etcd.stop());
-      return twoHosts(etcd.hosts);
-    },
-  }),
+  "hosts that share flotilla's etcd": () => twoHosts(ours.hosts),
+  ...(hasEtcd && { "hosts that share an etcd of three members": () => twoHosts(real.hosts) }),
 };
 
 async function twoHosts(hosts: readonly string[]): Promise<readonly [Host, Host]> {
+  const prefix = `test${++prefixes}/`;
   const start = async (name: string) => {
-    const host = await Host.start({ name, etcd: { hosts, prefix: "test/" } });
+    const host = await Host.start({ name, etcd: { hosts, prefix } });
     onTestFinished(() => host.stop());
     return host;
   };
