@@ -52,8 +52,8 @@ describe("a move from etcd", () => {
   }
 
   async function movedBack(etcd: EtcdOptions, directory = newDirectory()): Promise<Supervisor> {
-    await moveFromEtcd(etcd, directory);
-    return Supervisor.start({ directory, machine });
+    await moveFromEtcd(etcd, directory, { peers: 1 });
+    return Supervisor.start({ directory, machine, peers: 1 });
   }
 
   it("creates the peers that are asked for", async () => {

@@ -23,8 +23,8 @@ async function onEtcd() {
 }
 
 test.each([
-  ["attached apps", classes, () => ({ directory: temporaryFolder(), attach: true })],
-  ["threads of their own", MODULE, () => ({ directory: temporaryFolder(), attach: true })],
+  ["attached apps", classes, () => ({ directory: temporaryFolder(), peers: 1, attach: true })],
+  ["threads of their own", MODULE, () => ({ directory: temporaryFolder(), peers: 1, attach: true })],
   ["hosts on etcd", classes, onEtcd],
 ])("two %s share a help desk", async (_, source, optionsOf) => {
   const options = (await optionsOf()) as object;
@@ -59,7 +59,7 @@ test("indexes and rates survive a restart, a backup and an export", async () => 
   const [directory, backup] = [temporaryFolder(), join(temporaryFolder(), "backup")];
   const handler = vi.fn();
   {
-    await using app = await open(classes, { directory });
+    await using app = await open(classes, { directory, peers: 1 });
     await app.Ticket.get("a").set({ tags: new Set(["x", "y"]) });
     for (let at = 0; at < 5; at++) await app.enqueue("mail", at);
     const worker = await app.work("mail", handler, { rate: RATE });
@@ -71,11 +71,11 @@ test("indexes and rates survive a restart, a backup and an export", async () => 
   await restore(backup, restored);
   const imported = await importOf(await exportOf(directory));
   {
-    await using reader = await open(classes, { directory, readOnly: true });
+    await using reader = await open(classes, { directory, peers: 1, readOnly: true });
     expect(await reader.Ticket.groups("byTag", { by: ["status"] })).toEqual([{ key: ["new"], count: 2 }]);
   }
   for (const copy of [directory, restored, imported]) {
-    await using app = await open(classes, { directory: copy });
+    await using app = await open(classes, { directory: copy, peers: 1 });
     expect((await app.Ticket.get("b").search("byTag", { where: ["acme", "y"] })).items).toMatchObject([{ id: "a" }]);
     handler.mockClear();
     const worker = await app.work("mail", handler, { rate: { ...RATE, max: 3 } });
