@@ -1,8 +1,17 @@
 import { expect, test, vi } from "vitest";
-import { type Objects, RaftError } from "../../../../src/index.ts";
+import { emit, type Objects, RaftError } from "../../../../src/index.ts";
 import { openInMemory } from "../../../../src/tools/testing/memory/open-in-memory.ts";
-import { Account, all } from "../fixtures/classes.ts";
+import { all } from "../fixtures/classes.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
+
+/** It stays small through thousands of events. */
+class Account {
+  balance = 0;
+  add(amount: number): void {
+    this.balance += amount;
+    emit({ amount });
+  }
+}
 
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 5 });
 const addMany = (app: Objects<{ Account: typeof Account }>, count: number) =>
