@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, describe, type TestContext, test } from "vitest";
+import { isSoak } from "../../built/seed.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 import { call, eventually, retry } from "./operations/calls.ts";
 import { type Cluster, etcdCluster, flotillaCluster } from "./operations/clusters.ts";
@@ -164,8 +165,9 @@ describe.skipIf(!isInstalled("etcd")).concurrent("outages", () => {
     return () => void process.setMaxListeners(limit);
   });
 
-  for (const { name, ttl, run, expected } of OUTAGES) {
-    test.for(KINDS)(`%s: ${name}`, async (kind, context) => {
+  for (const [at, { name, ttl, run, expected }] of OUTAGES.entries()) {
+    // The runs on etcd only confirm the expectations, so most are left to the soak.
+    test.for(isSoak() || at === 0 ? KINDS : (["flotilla"] as const))(`%s: ${name}`, async (kind, context) => {
       const cluster = await startCluster(kind, context);
       const { urls } = cluster;
       const { ID } = await retry(urls[0] ?? "", "Lease/LeaseGrant", { TTL: ttl });

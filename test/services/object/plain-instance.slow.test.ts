@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { RaftError } from "../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { seeds } from "../../built/seed.ts";
+import { isSoak, seeds } from "../../built/seed.ts";
 import { MemoryCluster } from "./memory-cluster.ts";
 import { randomClass } from "./random-class.ts";
 
-const SEEDS = seeds(20);
+const SEEDS = seeds(isSoak() ? 20 : 8);
 const ROUNDS = 30;
 
 test.each(SEEDS)(

@@ -1,10 +1,10 @@
 import { expect, inject, test } from "vitest";
-import { seeds } from "../../../built/seed.ts";
+import { isSoak, seeds } from "../../../built/seed.ts";
 import { generate } from "./generate.ts";
 import { play } from "./play.ts";
 import { shrink } from "./shrink.ts";
 
-const SEEDS = seeds(15, inject("seed"));
+const SEEDS = seeds(isSoak() ? 15 : 6, inject("seed"));
 
 /** Shrinking takes seconds, so only the first failure gets it. */
 let hasShrunk = false;

@@ -4,6 +4,7 @@ import { RaftError } from "../../../../src/base/errors/errors.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
 import { enqueue, objectOf, schedule, unschedule } from "../../../../src/index.ts";
 import { COMMIT, type Command, type Query, ROWS } from "../../../../src/services/object/store/protocol.ts";
+import { isSoak, seeds } from "../../../built/seed.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 // What an executor does while its commit is in flight.
@@ -184,7 +185,7 @@ test("the sole owner's task with a callback takes three commands and two queries
   expect(propose).toHaveBeenCalledTimes(3);
 });
 
-test.each([1, 2, 3, 4, 5, 6])(
+test.each(seeds(isSoak() ? 6 : 3))(
   "overlapping calls have the results of the same calls one by one; seed %i",
   async (seed) => {
     const random = seededRandom(seed);
