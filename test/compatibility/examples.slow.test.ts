@@ -4,6 +4,8 @@ import { mkdtemp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { compile } from "../../scripts/builds/steps.mjs";
+import { isSoak } from "../built/seed.ts";
 import { makeProject, type Project } from "../package/project.ts";
 import { EXAMPLES, readPacked, unpackFile } from "./versions.ts";
 
@@ -22,6 +24,14 @@ let project: Project;
 beforeAll(async () => {
   project = await makeProject();
   unpackFile(EXAMPLES, project.folder);
+  const compilerOptions = { rootDir: "examples", declaration: false, noCheck: true, noResolve: true, types: [] };
+  const config = { extends: join(ROOT, "tsconfig.build.json"), compilerOptions, include: ["examples"] };
+  await project.write("tsconfig.build.json", JSON.stringify(config));
+  await compile(join(project.folder, "tsconfig.build.json"), join(project.folder, "compiled"));
+  // Each run of this benchmark loads four clusters for three seconds.
+  const benchmark = "compiled/latency-under-loss.js";
+  const code = await readFile(join(project.folder, benchmark), "utf8");
+  await project.write(benchmark, code.replace("runs: 3", "runs: 1"));
 });
 afterAll(() => project[Symbol.asyncDispose]());
 
@@ -31,11 +41,18 @@ function listedUnder(heading: string): string[] {
   return section.match(/(?<=^\| `)[^`]+/gm) ?? [];
 }
 
+/** Loading tsx in every thread costs more than most examples do, so outside the soak only the README's example does that. */
+function argumentsFor(example: string): string[] {
+  const source = join(project.folder, "examples", example);
+  if (isSoak() || example === "first-app/app.ts") return ["--import", "tsx", source];
+  return [example.endsWith(".js") ? source : join(project.folder, "compiled", example.replace(/\.ts$/, ".js"))];
+}
+
 /** Runs an example in an empty folder, and interrupts a server once it has answered a request. */
 async function run(example: string): Promise<{ code: number | null; output: string }> {
   const isServer = SERVERS.includes(example);
   const port = isServer ? ["0"] : [];
-  const child = spawn(process.execPath, ["--import", "tsx", join(project.folder, "examples", example), ...port], {
+  const child = spawn(process.execPath, [...argumentsFor(example), ...port], {
     cwd: await mkdtemp(join(project.folder, "run-")),
     env: { ...process.env, PORT: "0", OPS_PASSWORD: "secret", ARCHIVE: "archive", DATA: "data" },
   });
