@@ -36,7 +36,10 @@ async function checkFarm(directory: string): Promise<void> {
   expect(await farm.Cow.get("kept 2").count()).toBe(1);
 }
 
-test.each(versionsOf("staggered-objects"))("the objects of %s have equal replicas after a kill", (version) =>
+/** Formats 7 and 10 have a part in `migrateState`, and 11, 12, 13 and 15 are replayed by `Rules` of their own. */
+const OWN_CODE = ["a59e1bf", "efff7d5", "09d8e6b", "456e380", "c036d23", "86f1005"];
+
+test.each(versionsOf("staggered-objects", OWN_CODE))("the objects of %s have equal replicas after a kill", (version) =>
   keep("stored", version, async () => checkFarm(await unpackStaggered(`staggered-objects.${version}.tar.br`))),
 );
 

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { restore, Supervisor } from "../../src/index.ts";
@@ -7,15 +7,18 @@ import { etcdMachine } from "../../src/services/etcd/machine.ts";
 import { Host } from "../../src/services/hosts/index.ts";
 import { checkLedger, type LedgerKind, unpackAside } from "./open-states.ts";
 import { ETCD_COMMANDS, ETCD_QUERIES, HOSTS_PREFIX, OBJECT_PREFIXES } from "./states.ts";
-import { keep } from "./versions.ts";
+import { keep, versionsOf } from "./versions.ts";
 
 const DATA = new URL("data/", import.meta.url);
-const STORED = readdirSync(DATA).flatMap((file) => {
-  const [, name, version] = /^([\w-]+)\.([0-9a-f]{7})\.tar\.br$/.exec(file) ?? [];
-  return name === undefined || version === undefined ? [] : [{ name, version, file }];
-});
+const LEDGERS = ["ledger-killed", "ledger-log", "ledger-snapshot", "ledger-stopped"];
+/** Each of these has changed how etcd's state or its commands are stored. */
+const ETCD_FORMATS = ["3ffd07a", "3a4458e", "9923af4"];
 
-test.each(STORED.filter(({ name }) => name.startsWith("ledger")))(
+function archivesOf(name: string, always?: readonly string[]) {
+  return versionsOf(name, always).map((version) => ({ name, version, file: `${name}.${version}.tar.br` }));
+}
+
+test.each(LEDGERS.flatMap((name) => archivesOf(name)))(
   "a replicated object of version $version is complete, and goes on: $name",
   ({ name, version, file }) =>
     keep("stored", version, () =>
@@ -23,7 +26,7 @@ test.each(STORED.filter(({ name }) => name.startsWith("ledger")))(
     ),
 );
 
-test.each(STORED.filter(({ name }) => name === "backup-of-ledger"))(
+test.each(archivesOf("backup-of-ledger"))(
   "the backup of a running object of version $version is complete, and goes on",
   ({ version, file }) =>
     keep("backup", version, async () => {
@@ -34,7 +37,7 @@ test.each(STORED.filter(({ name }) => name === "backup-of-ledger"))(
     }),
 );
 
-test.each(STORED.filter(({ name }) => name === "objects-on-hosts"))(
+test.each(archivesOf("objects-on-hosts"))(
   "the objects that hosts of version $version have in etcd are complete, and go on",
   ({ version, file }) =>
     keep("stored", version, async () => {
@@ -55,7 +58,7 @@ function withAuthRevision([method, revision, base64]: Answer): Answer {
   return [method, revision, Buffer.concat([stored, added]).toString("base64")];
 }
 
-test.each(STORED.filter(({ name }) => name === "etcd"))(
+test.each(archivesOf("etcd", ETCD_FORMATS))(
   "the state of etcd of version $version is complete, and goes on",
   ({ version, file }) =>
     keep("stored", version, async () => {
@@ -76,7 +79,7 @@ test.each(STORED.filter(({ name }) => name === "etcd"))(
     }),
 );
 
-test.each(STORED.filter(({ name }) => name === "hosts"))(
+test.each(archivesOf("hosts"))(
   "what hosts of version $version have in etcd is complete, and goes on",
   ({ version, file }) =>
     keep("stored", version, async () => {

@@ -14,12 +14,19 @@ export const EXAMPLES = join(DATA, "examples.tar.br");
 /** The commits of the versions whose data `make.ts` has recorded. */
 const VERSIONS = readdirSync(DATA).filter((name) => /^[0-9a-f]{7}$/.test(name));
 
-const [OLDEST, LAST_RELEASE] = ["4c49051", "c759841"];
+/** The builds that have recorded data, from the oldest to the last release. */
+const BUILDS = `
+  4c49051 b8fe180 fa05662 02c3e64 28e97a9 3ffd07a 3a4458e 9923af4 1e97b49 b6c1543 ea6ca9d 5f1357b 02e79bc 24e22a3
+  ce37a9e a59e1bf cd1bf9a 9986fad efff7d5 9d984c0 09d8e6b 456e380 c036d23 86f1005 3582db5 90eb0ef ec3c4a1 49e4e41
+  7b6c633 54da42e c759841`
+  .trim()
+  .split(/\s+/);
 
-/** Only the soak opens the builds that were recorded in full between those two. */
-function toOpen(versions: string[]): string[] {
-  if (isSoak() || !versions.includes(LAST_RELEASE)) return versions;
-  return versions.filter((version) => [OLDEST, LAST_RELEASE].includes(version) || !VERSIONS.includes(version));
+/** Of the builds that have made a recording, only the soak opens those between the first and the last. */
+function toOpen(versions: string[], always: readonly string[] = []): string[] {
+  if (isSoak()) return versions;
+  const between = BUILDS.filter((build) => versions.includes(build)).slice(1, -1);
+  return versions.filter((version) => always.includes(version) || !between.includes(version));
 }
 
 /** The versions whose folder has this file. */
@@ -27,10 +34,16 @@ export function versionsWith(file: string): string[] {
   return toOpen(VERSIONS.filter((version) => existsSync(join(folderOf(version), file))));
 }
 
-/** The versions that have made an archive of this name with `make-states.ts`. */
-export function versionsOf(name: string): string[] {
+/**
+ * The versions that have made an archive of this name with `make-states.ts`.
+ * @param always those whose data is read by code of its own, so that every run opens it.
+ */
+export function versionsOf(name: string, always?: readonly string[]): string[] {
   const archives = readdirSync(DATA).filter((file) => file.startsWith(`${name}.`) && file.endsWith(".tar.br"));
-  return toOpen(archives.flatMap((file) => file.split(".")[1] ?? []));
+  return toOpen(
+    archives.flatMap((file) => file.split(".")[1] ?? []),
+    always,
+  );
 }
 
 /** The folder with the files of a version. */
