@@ -38,6 +38,8 @@ export interface Case {
   readonly except?: Partial<Record<EngineName, Difference>>;
   /** Whether `simulate` must find the mistake. */
   readonly isSimulated?: true;
+  /** Whether every engine treats the machine as it treats a correct one. */
+  readonly isUnnoticed?: true;
 }
 
 const saying = (text: string) => expect.stringContaining(text);
@@ -54,7 +56,8 @@ function warns(machine: Variant, text: string): Case {
 
 /** The cluster serves without a complaint, and `simulate` finds the mistake. */
 function needsSimulation(machine: Variant): Case {
-  return { machine, script: snapshotAndRestart, outcome: { warnings: [], failures: [] }, isSimulated: true };
+  const outcome = { warnings: [], failures: [] };
+  return { machine, script: snapshotAndRestart, outcome, isSimulated: true, isUnnoticed: true };
 }
 
 /** The replica lives on, and the next start replays the log. */

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, describe, it } from "vitest";
 import { startEtcd } from "../../src/services/etcd/index.ts";
+import { isSoak } from "../built/seed.ts";
 import { reportOf } from "../tools/testing/fixtures/report-of.ts";
 import { CASES } from "./cases.ts";
 import { ENGINES, type EngineName, machineOf, type Storage } from "./engines.ts";
@@ -19,10 +20,19 @@ beforeAll(async () => {
   };
 });
 
+/** The soak runs every case on every engine. Other runs leave out those that reach no further code of an engine. */
+function casesOn(engine: EngineName): typeof CASES {
+  if (isSoak() || engine === "directory") return CASES;
+  // A host calls the machine by itself.
+  if (engine === "hosts") return CASES.filter(({ isUnnoticed }) => !isUnnoticed);
+  // An attached process calls the peers of a directory. Only its deploys, and the way of results and events, are its own.
+  return CASES.filter((one) => one.except?.attached || one === CASES.find(({ script }) => script === one.script));
+}
+
 describe.each(Object.keys(ENGINES) as EngineName[])("%s", (engine) => {
   // Windows has no `attach`.
   const itRuns = it.skipIf(engine === "attached" && process.platform === "win32").concurrent;
-  for (const { rule, machine, script, outcome, except } of CASES) {
+  for (const { rule, machine, script, outcome, except } of casesOn(engine)) {
     itRuns(`${rule}: ${machine}`, async ({ expect }) => {
       await using app = new ENGINES[engine](storage);
       expect(await script(app, machine)).toMatchObject(except?.[engine]?.outcome ?? outcome);
