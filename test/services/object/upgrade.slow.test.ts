@@ -64,11 +64,20 @@ function oldMachine(module: string, argument?: unknown) {
 interface Place {
   readonly directory: string;
   readonly peers?: number;
+  readonly verify?: false;
+}
+
+/**
+ * An upgrade starts a cluster up to four times, and each start would verify each store in a process of its own.
+ * compatibility/states.slow.test.ts upgrades with that default.
+ */
+function unverified(directory = newDirectory()): Place {
+  return { directory, verify: false };
 }
 
 /** One peer starts in half the time, and is enough where a test is about the class and not about the peers. */
 function alone(): Place {
-  return { directory: newDirectory(), peers: 1 };
+  return { ...unverified(), peers: 1 };
 }
 
 /** Writes calls as 1e97b49 did. Then the peers in `snapshots` take one, as at its `stop()`. */
@@ -76,7 +85,7 @@ async function writeOld(
   module: string,
   calls: readonly unknown[][],
   snapshots: readonly string[] = ["p1", "p2", "p3"],
-  place: Place = { directory: newDirectory() },
+  place = unverified(),
 ): Promise<Place> {
   await using supervisor = await Supervisor.start({ ...place, machine: oldMachine(module), snapshotEvery: 0 });
   const session = supervisor.session();
@@ -108,7 +117,7 @@ async function hangingEntry(opening: Promise<unknown>): Promise<number> {
 
 describe("a directory that was stopped", () => {
   test("opens with the class given directly", () =>
-    checkLedger({ directory: unpackAside(STOPPED) }, "stopped", LedgerClass));
+    checkLedger(unverified(unpackAside(STOPPED)), "stopped", LedgerClass));
 
   test("opens as the first of several directories", () =>
     checkLedger({ directories: [unpackAside(STOPPED), newDirectory(), newDirectory()] }, "stopped", LedgerClass));
@@ -170,23 +179,24 @@ describe("a directory that was stopped", () => {
   test("has one state afterwards, though its peers had different ones", async () => {
     const methods = `${METHODS} draw() { this.map.set(threadId, 1); }`;
     const module = moduleOf(undefined, methods, `import { threadId } from "node:worker_threads";`);
-    expect((await stateOf(module, await writeOld(module, [["draw"]])))["map"]).toHaveProperty("size", 1);
+    const { directory } = await writeOld(module, [["draw"]]);
+    expect((await stateOf(module, { directory }))["map"]).toHaveProperty("size", 1);
   });
 });
 
 describe("a directory with calls in its log", () => {
   test("needs `upgrade.module` if the class is given directly", async () => {
-    const directory = unpackAside(KILLED);
-    await expect(replicate(LedgerClass, { directory })).rejects.toEqual(refusal("`upgrade.module`"));
-    const missing = replicate(LedgerClass, { directory, upgrade: { module: join(directory, "none.js") } });
+    const place = unverified(unpackAside(KILLED));
+    await expect(replicate(LedgerClass, place)).rejects.toEqual(refusal("`upgrade.module`"));
+    const missing = replicate(LedgerClass, { ...place, upgrade: { module: join(place.directory, "none.js") } });
     await expect(missing).rejects.toEqual(refusal("`upgrade.module`"));
-    await checkLedger({ directory, upgrade: { module: LEDGER } }, "killed", LedgerClass);
+    await checkLedger({ ...place, upgrade: { module: LEDGER } }, "killed", LedgerClass);
   });
 
   test.each([[{ argument: ARGUMENT }], [{ ignoreCodeHash: true }]])(
     "refuses another argument, and opens with %o",
     async (upgrade) => {
-      const options = { directory: unpackAside(KILLED), argument: "other" };
+      const options = { ...unverified(unpackAside(KILLED)), argument: "other" };
       await expect(replicate<typeof Ledger>(LEDGER, options)).rejects.toEqual(refusal("`upgrade.ignoreCodeHash`"));
       await checkLedger({ ...options, upgrade }, "killed");
     },
@@ -224,7 +234,7 @@ describe("a directory with calls in its log", () => {
   });
 
   test("names a call that hangs, and opens without it", async () => {
-    const options = { directory: unpackAside("spinner-killed.1e97b49.tar.br"), stuckMs: 1_000 };
+    const options = { ...unverified(unpackAside("spinner-killed.1e97b49.tar.br")), stuckMs: 1_000 };
     const skipEntries = [await hangingEntry(replicate(SPINNER, options))];
     await using spinner = await replicate<typeof Spinner>(SPINNER, { ...options, upgrade: { skipEntries } });
     expect(await spinner.object.all()).toEqual(["a", "b"]);
@@ -262,7 +272,7 @@ describe("an upgrade that is interrupted", () => {
     const { cluster } = JSON.parse(readFileSync(join(directory, "cluster.json"), "utf8"));
     writeMarker(directory, { cluster, format: 1, rebuilding: ["p3"] });
     renameSync(join(directory, "p3"), join(directory, "p3.lost-1"));
-    expect(await stateOf(BOX, place)).toEqual(STATE);
+    expect(await stateOf(BOX, { directory })).toEqual(STATE);
     expect(readMarker(directory, cluster)).toEqual({ cluster, format: STORE_FORMAT });
   });
 });
@@ -270,7 +280,7 @@ describe("an upgrade that is interrupted", () => {
 describe("a directory of the present format", () => {
   test.each([
     ["new", async () => ({ directory: newDirectory() }), "is upgraded already"],
-    ["upgraded", () => writeOld(BOX, []), "was written by version"],
+    ["upgraded", () => writeOld(BOX, [], ["p1"], alone()), "was written by version"],
   ])("that is %s rejects old commands, and the old machine refuses it", async (_, make, reason) => {
     const place = await make();
     {
@@ -292,7 +302,7 @@ test.each([
   ["in memory, with a snapshot", undefined, true],
   ["durable", durableKeyValueMap, false],
 ])("the directory of another state machine is refused and left intact: %s", async (_, machine, hasSnapshot) => {
-  const options = { directory: newDirectory(), peers: 1 };
+  const options = alone();
   {
     await using supervisor = await Supervisor.start({ ...options, machine });
     await supervisor.propose({ op: "set", key: "a", value: "b" }, PATIENT);
@@ -305,7 +315,7 @@ test.each([
 });
 
 test("another state machine on the directory of objects gets the advice to use open", async () => {
-  const options = { directory: newDirectory(), peers: 1 };
+  const options = alone();
   await (await replicate(BOX, options)).stop();
   await expect(Supervisor.start(options)).rejects.toThrow("it holds objects, so use open() or replicate()");
 });
@@ -353,7 +363,7 @@ describe("a prefix in etcd", () => {
     const at = await startStored();
     const directory = newDirectory();
     await moveFromEtcd(at(OBJECT_PREFIXES.stopped), directory);
-    await checkLedger({ directory }, "stopped", LedgerClass);
+    await checkLedger(unverified(directory), "stopped", LedgerClass);
     await moveToEtcd(unpackAside(KILLED), at("moved/"));
     await checkLedger({ etcd: at("moved/") }, "killed");
   });

@@ -8,6 +8,7 @@ import { seededRandom } from "../../../../../src/base/random.ts";
 import { replicate } from "../../../../../src/index.ts";
 import { temporaryFolder } from "../../../../actors/fixtures/cluster.ts";
 import { builtUrl } from "../../../../built/compiled.ts";
+import { isSoak } from "../../../../built/seed.ts";
 import { expectLedger, unpackAside } from "../../../../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger } from "../../../../compatibility/states.ts";
 import { expectEqualPeers } from "./equal-peers.ts";
@@ -34,7 +35,7 @@ test("an upgrade that is interrupted by SIGKILL at any moment loses nothing", as
     return performance.now() - begun;
   };
   const totalMs = await run(unpackAside(KILLED));
-  const rounds = 4;
+  const rounds = isSoak() ? 4 : 2;
   const random = seededRandom(inject("seed"));
   for (let round = 0; round < rounds; round++) {
     const directory = unpackAside(KILLED);

@@ -7,7 +7,10 @@ import { RELEASE, STORE_FORMAT } from "../../../../../src/services/object/store/
 import { writeMarker } from "../../../../../src/services/object/upgrade/format-marker.ts";
 import { PATIENT, temporaryFolder } from "../../../../actors/fixtures/cluster.ts";
 import { emptyDirectories } from "../../../../actors/fixtures/directories.ts";
+import { useReusedThreads } from "../../../../built/thread.ts";
 import { Account } from "../../fixtures/classes.ts";
+
+useReusedThreads();
 
 /** The modules in a folder of `src/services/object` that this thread has loaded. V8 reports them when the debugger is enabled. */
 function loadedIn(folder: string): string[] {
