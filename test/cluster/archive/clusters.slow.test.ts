@@ -29,7 +29,7 @@ test.each([
 ])("%s is restored to any time, across a crash and a restart", async (_, machine) => {
   const { directory, url } = newPlace();
   const { logger, problems } = problemLog();
-  const options = { directory, machine, archive: { url, ...ON_REQUEST } };
+  const options = { directory, machine, verify: false, archive: { url, ...ON_REQUEST } } as const;
   const first = await startCluster(options);
   await append(first, "a");
   await first.archived(PATIENT);
@@ -100,7 +100,7 @@ test("a directory that has data begins an archive with all of it", async () => {
 
 test("after a kill, the next start sends what was left, even if it is stopped before it has a leader", async () => {
   const { directory, url } = newPlace();
-  const options = { directory, archive: { url, ...ON_REQUEST } };
+  const options = { directory, verify: false, archive: { url, ...ON_REQUEST } } as const;
   const first = await startCluster(options);
   await append(first, "a");
   await first.archived(PATIENT);
@@ -142,7 +142,7 @@ test("with directories, the archive continues without any one of them, and resto
   await first.stop();
   for (const [at, directory] of directories.entries()) {
     const mount = unmount(directory);
-    const cluster = await startCluster({ directories, archive: url });
+    const cluster = await startCluster({ directories, verify: false, archive: url });
     await append(cluster, String(at));
     await cluster.archived(PATIENT);
     await cluster.stop();
