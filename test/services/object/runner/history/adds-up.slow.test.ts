@@ -133,7 +133,9 @@ test.each(seeds(15))("the entries of an object add up to its fields: seed %i", a
     failed.push(...(await Promise.all(Array.from({ length: 1 + draw(6) }, call))).flat());
   }
 
-  const app = pick(hosts);
+  // A host may still migrate objects in the background, which adds entries.
+  await Promise.all(hosts.map((host) => host.stop()));
+  const app = await cluster.openMany(classesOf(seed, 2, shares, false), { readOnly: true });
   const { classes } = readClass(classesOf(seed, 0, shares, false).Thing);
   const ofClass = await all(app.Thing.changes());
   expect(ofClass.length).toBeGreaterThan(0);
@@ -158,5 +160,5 @@ test.each(seeds(15))("the entries of an object add up to its fields: seed %i", a
     }
     deepStrictEqual(sum, stored);
   }
-  await Promise.all(hosts.map((host) => host.stop()));
+  await app.stop();
 });
