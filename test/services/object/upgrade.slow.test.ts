@@ -290,7 +290,12 @@ describe("a directory of the present format", () => {
       }
       await box.object.set("value", 1);
     }
-    await expect(writeOld(BOX, [], [], place)).rejects.toEqual(refusal(reason));
+    // The peers may fail only after the start. Unlike a command, a watch then rejects without waiting for them.
+    const watchOld = async () => {
+      await using supervisor = await Supervisor.start({ ...place, machine: oldMachine(BOX), snapshotEvery: 0 });
+      await supervisor.watch(null).next();
+    };
+    await expect(watchOld()).rejects.toEqual(refusal(reason));
     expect(await stateOf(BOX, place)).toHaveProperty("value", 1);
     rmSync(join(place.directory, "object@format"));
     expect(await stateOf(BOX, place)).toHaveProperty("value", 1);
