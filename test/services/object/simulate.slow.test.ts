@@ -1,7 +1,11 @@
 import { expect, test } from "vitest";
 import type { RunResult } from "../../../src/tools/testing/simulator/run.ts";
 import type { SimulateOptions } from "../../../src/tools/testing/simulator/simulate.ts";
+import { isSoak } from "../../built/seed.ts";
 import { reportOf } from "../../tools/testing/fixtures/report-of.ts";
+
+/** For runs that need not find anything. */
+const FEW: SimulateOptions = { seeds: [1, isSoak() ? 4 : 2] };
 
 async function play(fixture: string, argument?: unknown, more: SimulateOptions = {}) {
   const results: RunResult[] = [];
@@ -24,11 +28,12 @@ test("the histories of an object are linearizable under faults", async () => {
 });
 
 test("a seed always leads to the same run", async () => {
-  expect((await play("accounts")).results).toEqual((await play("accounts")).results);
+  const run = () => play("accounts", undefined, { seeds: [1, isSoak() ? 4 : 1] });
+  expect((await run()).results).toEqual((await run()).results);
 });
 
 test.each(["flawed", "tokens"])("a sound class passes, deterministic or not: %s", async (fixture) => {
-  expect((await play(fixture)).violation).toBeUndefined();
+  expect((await play(fixture, undefined, FEW)).violation).toBeUndefined();
 });
 
 test.each([
@@ -55,11 +60,12 @@ test("transactions, timers and idempotency keys of many objects hold under fault
   const { results, violation } = await play("bank", undefined, { seeds: [1, 8] });
   expect(violation).toBeUndefined();
   expect(results.reduce((sum, { completed }) => sum + completed, 0)).toBeGreaterThan(200);
-  expect((await play("bank", undefined, { seeds: [1, 8] })).results).toEqual(results);
+  const repeated = isSoak() ? 8 : 2;
+  expect((await play("bank", undefined, { seeds: [1, repeated] })).results).toEqual(results.slice(0, repeated));
 });
 
 test("the timers of one object run, and its check finds one that was replaced by mistake", async () => {
-  expect((await play("reminders")).violation).toBeUndefined();
+  expect((await play("reminders", undefined, FEW)).violation).toBeUndefined();
   expect((await play("reminders", true)).violation).toMatchObject({
     check: "the machine's own check",
     message: expect.stringContaining("is overdue"),
