@@ -18,6 +18,7 @@ import { hashCode } from "../../../src/services/object/upgrade/legacy/code.ts";
 import { replayMachine } from "../../../src/services/object/upgrade/legacy/replay.ts";
 import { send } from "../../../src/services/object/upgrade/legacy/sent.ts";
 import { PATIENT } from "../../actors/fixtures/cluster.ts";
+import { isSoak } from "../../built/seed.ts";
 import { checkLedger, expectLedger, unpackAside } from "../../compatibility/open-states.ts";
 import { ARGUMENT, LEDGER, type Ledger, OBJECT_PREFIXES, SPINNER, type Spinner } from "../../compatibility/states.ts";
 import { expectEqualPeers } from "./upgrade/legacy/equal-peers.ts";
@@ -138,10 +139,11 @@ describe("a directory that was stopped", () => {
     const fields = Object.fromEntries(values.map((value, at) => [`f${at}`, value]));
     const module = moduleOf(`${Object.keys(fields).join("; ")}; map = new Map();`);
     const map = new Map(values.map((value, at) => [at < keys.length ? keys[at] : `${at}`, value]));
-    const place = await writeOld(module, [
+    const calls = [
       Object.entries(fields).map((entry) => ["set", ...entry]),
       Array.from(map, (entry) => ["put", ...entry]),
-    ]);
+    ];
+    const place = await writeOld(module, calls, ["p1"], alone());
     await using box = await replicate<typeof Box>(module, place);
     const state = await box.object.all();
     expect(state).toStrictEqual({ ...fields, map });
@@ -253,18 +255,23 @@ describe("a directory with calls in its log", () => {
 describe("an upgrade that is interrupted", () => {
   const STATE = { value: 1, map: new Map() };
 
-  test.each([["p1"], ["p3"]])("is repeated if only %s has the last snapshot", async (peer) => {
+  test.each(isSoak() ? ["p1", "p3"] : ["p1"])("is repeated if only %s has the last snapshot", async (peer) => {
     expect(await stateOf(BOX, await writeOld(BOX, [["set", "value", 1]], [peer]))).toEqual(STATE);
   });
 
-  test.each([
-    ["p1", "p2"],
+  const MAJORITIES = [
     ["p2", "p3"],
-  ])("needs no old class if %s and %s have it", async (...peers) => {
-    const place = await writeOld(BOX, [["set", "value", 1]], peers);
-    expect(await stateOf(moduleOf("value; map; "), place)).toEqual(STATE);
-    expect(readdirSync(place.directory).sort()).toEqual(["cluster.json", "object@format", "p1", "p2", "p3"]);
-  });
+    ["p1", "p2"],
+  ];
+
+  test.each(isSoak() ? MAJORITIES : MAJORITIES.slice(0, 1))(
+    "needs no old class if %s and %s have it",
+    async (...peers) => {
+      const place = await writeOld(BOX, [["set", "value", 1]], peers);
+      expect(await stateOf(moduleOf("value; map; "), place)).toEqual(STATE);
+      expect(readdirSync(place.directory).sort()).toEqual(["cluster.json", "object@format", "p1", "p2", "p3"]);
+    },
+  );
 
   test("repeats a rebuild that has left a peer without its store", async () => {
     const place = await writeOld(BOX, [["set", "value", 1]], ["p1", "p2"]);
@@ -366,9 +373,9 @@ describe("a prefix in etcd", () => {
 
   test("is upgraded after a move in either direction", async () => {
     const at = await startStored();
-    const directory = newDirectory();
-    await moveFromEtcd(at(OBJECT_PREFIXES.stopped), directory);
-    await checkLedger(unverified(directory), "stopped", LedgerClass);
+    const place = alone();
+    await moveFromEtcd(at(OBJECT_PREFIXES.stopped), place.directory, { peers: 1 });
+    await checkLedger(place, "stopped", LedgerClass);
     await moveToEtcd(unpackAside(KILLED), at("moved/"));
     await checkLedger({ etcd: at("moved/") }, "killed");
   });

@@ -35,7 +35,7 @@ test("an upgrade that is interrupted by SIGKILL at any moment loses nothing", as
     return performance.now() - begun;
   };
   const totalMs = await run(unpackAside(KILLED));
-  const rounds = isSoak() ? 4 : 2;
+  const rounds = isSoak() ? 4 : 1;
   const random = seededRandom(inject("seed"));
   for (let round = 0; round < rounds; round++) {
     const directory = unpackAside(KILLED);
