@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../../../src/services/etcd/index.ts";
-import { seeds } from "../../built/seed.ts";
+import { isSoak, seeds } from "../../built/seed.ts";
 import { EtcdServers, hasEtcd } from "../hosts/etcd-servers.ts";
 import { Comparison, call, catchUp } from "./differential/comparison.ts";
 import { Connection } from "./differential/connection.ts";
@@ -13,7 +13,8 @@ import { Dice } from "./differential/dice.ts";
  *     FLOTILLA_TEST_SEED=1-50 npx vitest run test/services/etcd/differential.slow.test.ts
  */
 const SEEDS = seeds(1);
-const STEPS = 1_200;
+/** 500 steps include large requests, a crash and watchers. */
+const STEPS = isSoak() ? 1_200 : 500;
 /** With so short an election timeout etcd starts at once, and its shortest lease is one second, as ours is. */
 const ETCD_FLAGS = ["--heartbeat-interval", "10", "--election-timeout", "100", "--bcrypt-cost", "4"];
 

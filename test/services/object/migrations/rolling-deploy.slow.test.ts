@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../actors/fixtures/cluster.ts";
 import { published } from "../../../built/compiled.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { EtcdServers, hasEtcd } from "../../hosts/etcd-servers.ts";
 import type { Requests } from "../fixtures/order-release.ts";
 
@@ -32,7 +33,8 @@ async function deploy(options: object): Promise<void> {
   await expectRight("count");
   // The old release goes on creating objects after the pass.
   const { placed } = await old("orders");
-  for (let round = 0; round < 5 || (await old("orders")).placed < placed + 20; round++) {
+  const rounds = isSoak() ? 5 : 2;
+  for (let round = 0; round < rounds || (await old("orders")).placed < placed + 20; round++) {
     await expectRight("count");
     await expectRight("sum");
   }
