@@ -75,7 +75,7 @@ describe("a move", () => {
     expect(await raftError(moveToEtcd(directory, etcd))).toMatchObject({
       message: `${directory} is not a cluster's directory`,
     });
-    const supervisor = await Supervisor.start({ directory });
+    const supervisor = await Supervisor.start({ directory, peers: 1 });
     await append(supervisor, "a");
     await supervisor.stop();
     const client = new EtcdClient(server.hosts[0] ?? "");

@@ -34,7 +34,7 @@ test.each([
   ["a thread of its own", MODULE, false],
   ["an owner that others may attach to", classes, true],
 ])("a method that reaches 200 objects runs a few times in %s", async (_, source, attach) => {
-  const options = { directory: temporaryFolder(), attach, objectCacheBytes: 0 };
+  const options = { directory: temporaryFolder(), peers: 1, attach, objectCacheBytes: 0 };
   await using app = await open(source as typeof classes, options);
   await fill(app);
   await check(app, "price");
@@ -42,7 +42,7 @@ test.each([
 });
 
 test("a method that reaches 200 objects runs a few times in an attached app", async () => {
-  const options = { directory: temporaryFolder(), attach: true };
+  const options = { directory: temporaryFolder(), peers: 1, attach: true };
   await using owner = await open<typeof classes>(MODULE, options);
   await fill(owner);
   await using guest = await open(classes, options);
