@@ -68,7 +68,8 @@ describe.each(versionsOf("shop"))("the objects of version %s", (version) => {
     }));
 });
 
-test.each(versionsOf("shop-killed"))("the objects of version %s are complete after a kill", (version) =>
+// 5f1357b is the only one with format 3.
+test.each(versionsOf("shop-killed", ["5f1357b"]))("the objects of version %s are complete after a kill", (version) =>
   keep("stored", version, async () => {
     await using shop = await flotilla.open(shopOf(flotilla), {
       directory: unpackAside(`shop-killed.${version}.tar.br`),

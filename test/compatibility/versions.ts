@@ -22,10 +22,12 @@ const BUILDS = `
   .trim()
   .split(/\s+/);
 
-/** Of the builds that have made a recording, only the soak opens those between the first and the last. */
+/** Of the builds that have made a recording, CI opens the oldest and the last release. The soak opens all. */
 function toOpen(versions: string[], always: readonly string[] = []): string[] {
   if (isSoak()) return versions;
-  const between = BUILDS.filter((build) => versions.includes(build)).slice(1, -1);
+  const between = BUILDS.slice(0, -1)
+    .filter((build) => versions.includes(build))
+    .slice(1);
   return versions.filter((version) => always.includes(version) || !between.includes(version));
 }
 
