@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { open } from "../../src/index.ts";
+import { isSoak } from "../built/seed.ts";
 import { unpackAside } from "./open-states.ts";
 import { FirstPurse, MIGRATED, Purse, SecondPurse } from "./purses.ts";
 import { versionsOf } from "./versions.ts";
@@ -23,6 +24,9 @@ class ThirdPurse extends SecondPurse {
 const CASES = versionsOf("purses").flatMap((version) => ["stopped", "killed"].map((end) => [version, end]));
 
 describe.each(CASES)("objects whose dropped fields version %s has recorded (%s)", (version, end) => {
+  // In CI, the tests with several deploys take one directory of each version.
+  const deploysOften = isSoak() || end === (version === "3582db5" ? "killed" : "stopped");
+
   function unpack() {
     const directory = join(unpackAside(`purses.${version}.tar.br`), end);
     const warnings: string[] = [];
@@ -35,7 +39,7 @@ describe.each(CASES)("objects whose dropped fields version %s has recorded (%s)"
     return { warnings, deploy: (release: typeof Purse) => open({ Purse: release }, { directory, logger }) };
   }
 
-  test("refuse older code that declares such a field, and keep their values", async () => {
+  test.runIf(deploysOften)("refuse older code that declares such a field, and keep their values", async () => {
     const { deploy } = unpack();
     const lacks = (field: string) => ({
       code: "ERR_MACHINE_MODULE",
@@ -62,7 +66,7 @@ describe.each(CASES)("objects whose dropped fields version %s has recorded (%s)"
     expect(await app.Purse.get("unmigrated").fields()).toEqual({ notes: [], amount: 7 });
   });
 
-  test("admit older code with a field that no migration has dropped", async () => {
+  test.runIf(deploysOften)("admit older code with a field that no migration has dropped", async () => {
     const { deploy } = unpack();
     await expect(deploy(Hotfix)).rejects.toThrow("Purse has lost total, coupon and gained remark");
     await (await deploy(Purse)).stop();

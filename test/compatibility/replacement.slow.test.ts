@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { forReading } from "../../src/cluster/options/supervisor-options.ts";
 import { open, Supervisor } from "../../src/index.ts";
 import { storeMachine } from "../../src/services/object/store/engine-options.ts";
+import { isSoak } from "../built/seed.ts";
 import { unpackAside } from "./open-states.ts";
 import { Purse } from "./purses.ts";
 import { STAGES } from "./replacement.ts";
@@ -11,13 +12,20 @@ import { versionsOf } from "./versions.ts";
 
 const FINISHED = { voters: ["p1", "p3", "p4"], learners: [], removed: ["p2"] };
 
-describe.each(versionsOf("replacement"))("a replacement that was killed in version %s", (version) => {
+const VERSIONS = versionsOf("replacement");
+
+describe.each(VERSIONS)("a replacement that was killed in version %s", (version) => {
   const unpack = (stage: string) => join(unpackAside(`replacement.${version}.tar.br`), stage);
   const recordsIn = (directory: string) =>
     JSON.parse(readFileSync(join(directory, "cluster.json"), "utf8")).successions;
   const RECORD = { peer: "p2", successor: "p4", isVoter: true, voters: 3, kind: "replace" };
+  // In CI, each directory gets one of the two tests, and the versions take turns, so each stage gets both.
+  const isTurnOf = (turn: number) => (_: unknown, at: number) =>
+    isSoak() || (at + VERSIONS.indexOf(version)) % 2 === turn;
+  const reported = Object.entries(STAGES).filter(isTurnOf(1));
+  const resumed = Object.keys(STAGES).filter(isTurnOf(0));
 
-  test.each(Object.entries(STAGES))("is reported, and finished without a call (%s)", async (stage, configuration) => {
+  test.each(reported)("is reported, and finished without a call (%s)", async (stage, configuration) => {
     const directory = unpack(stage);
     expect(recordsIn(directory)).toEqual([RECORD]);
     {
@@ -39,7 +47,7 @@ describe.each(versionsOf("replacement"))("a replacement that was killed in versi
     expect(await app.Purse.get("one").fields()).toEqual({ notes: [stage], visits: 1 });
   });
 
-  test.each(Object.keys(STAGES))("is resumed by the same call (%s)", async (stage) => {
+  test.each(resumed)("is resumed by the same call (%s)", async (stage) => {
     await using app = await open({ Purse }, { directory: unpack(stage) });
     expect((await app.supervisor.replacePeer("p2", {}, { timeoutMs: 60_000 })).id).toBe("p4");
     expect(app.supervisor.configuration).toEqual(FINISHED);
