@@ -3,13 +3,16 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { inspectArchive } from "../../src/cluster/archive/inspect-archive.ts";
 import { open, type RestoreOptions, restore } from "../../src/index.ts";
+import { isSoak } from "../built/seed.ts";
 import { Lottery, lotteryIn, type Moment } from "./lottery.ts";
 import { unpackAside } from "./open-states.ts";
 import { versionsOf } from "./versions.ts";
 
 const CENTURY_MS = 36_525 * 86_400_000;
 
-describe.each(versionsOf("lottery"))("the archive of version %s", (version) => {
+const VERSIONS = versionsOf("lottery");
+
+describe.each(VERSIONS)("the archive of version %s", (version) => {
   function unpack() {
     const folder = unpackAside(`lottery.${version}.tar.br`);
     const { url, directory, moments } = lotteryIn(folder);
@@ -28,7 +31,9 @@ describe.each(versionsOf("lottery"))("the archive of version %s", (version) => {
     const takeovers = [{ wentBack: false }, { wentBack: true }];
     expect(await inspectArchive(url)).toMatchObject({ problems: [], bases: [{}, {}], takeovers, ranges: [{}] });
     expect(moments.map(({ numbers }) => numbers.length)).toEqual([2, 3, 4, 4]);
-    for (const { at, numbers } of moments) expect(await restored({ at })).toEqual(numbers);
+    // In CI, the versions take turns.
+    const chosen = moments.filter((_, nth) => isSoak() || nth % 2 === VERSIONS.indexOf(version) % 2);
+    for (const { at, numbers } of chosen) expect(await restored({ at })).toEqual(numbers);
   });
 
   test("is continued by its last writer", async () => {
