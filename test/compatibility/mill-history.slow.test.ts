@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import * as flotilla from "../../src/index.ts";
 import { PATIENT } from "../actors/fixtures/cluster.ts";
+import { isSoak } from "../built/seed.ts";
 import { all, take } from "../services/object/history/entries.ts";
 import { filesWith } from "../services/object/purge/fixtures/customers.ts";
 import { customersOf, fieldsOf } from "./mill-customers.ts";
@@ -18,7 +19,7 @@ const DIRECTORIES = {
 
 test.each(Object.entries(DIRECTORIES))(
   "objects of format 11 that were %s get a history, and can be erased",
-  async (_, unpack) => {
+  async (end, unpack) => {
     const directory = unpack();
     await using app = await flotilla.open({ Customer }, { directory });
     const unchanged = (id: Parameters<typeof fieldsOf>[0]) =>
@@ -38,6 +39,8 @@ test.each(Object.entries(DIRECTORIES))(
       ]);
     }
 
+    // CI erases in one of the two.
+    if (end === "stopped" && !isSoak()) return;
     expect([await app.Customer.erase("bob", PATIENT), await app.Customer.erase("eve", PATIENT)]).toEqual([true, false]);
     expect(await entriesOf("bob")).toEqual([["erased", "erase", []]]);
     expect((await take(app.events({ after: 0 }), 7)).map(({ position }) => position)).toEqual([1, 3, 4, 6, 9, 11, 12]);

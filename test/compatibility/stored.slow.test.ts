@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { durableKeyValueMap, type KeyValueEntry, Supervisor } from "../../src/index.ts";
 import { checkConformance, explainRejection, readRecords, replay } from "../../src/tools/testing/index.ts";
 import { command } from "../built/command.ts";
+import { isSoak } from "../built/seed.ts";
 import { until } from "../soak/load.ts";
 import { COUNTED, type Stored, valueAt, write } from "./content.ts";
 import { folderOf, keep, unpack, versionsWith } from "./versions.ts";
@@ -115,6 +116,11 @@ test.each(["memory-killed", "durable-killed", "own-killed", "young"])(
 describe.each(versionsWith("recorded.tar.br"))("a directory of version %s", (version) => {
   const folder = folderOf(version);
   const names = readdirSync(folder).flatMap((file) => /^(.*-(?:stopped|killed).*)\.json$/.exec(file)?.[1] ?? []);
+  const killed = names.filter((name) => name.endsWith("-killed"));
+  // CI opens every directory, but resizes only that of the oldest version, and backs up each machine once.
+  const isOldest = version === "4c49051";
+  const resized = killed.filter((name) => name === "durable-killed" && (isSoak() || isOldest));
+  const backedUp = killed.filter((name) => isSoak() || isOldest === (name === "memory-killed"));
 
   test.each(names)("is complete, and can be written again: %s", (name) =>
     keep("stored", version, async () => {
@@ -134,7 +140,7 @@ describe.each(versionsWith("recorded.tar.br"))("a directory of version %s", (ver
     }),
   );
 
-  test.each(names.filter((name) => name === "durable-killed"))("can grow and shrink: %s", (name) =>
+  test.each(resized)("can grow and shrink: %s", (name) =>
     keep("stored", version, async () => {
       const directory = unpackAside(version, name);
       const stored: Stored = JSON.parse(readFileSync(join(folder, `${name}.json`), "utf8"));
@@ -148,7 +154,7 @@ describe.each(versionsWith("recorded.tar.br"))("a directory of version %s", (ver
     }),
   );
 
-  test.each(names.filter((name) => name.endsWith("-killed")))("is complete after a backup and a restore: %s", (name) =>
+  test.each(backedUp)("is complete after a backup and a restore: %s", (name) =>
     keep("stored", version, async () => {
       const directory = unpackAside(version, name);
       const stored: Stored = JSON.parse(readFileSync(join(folder, `${name}.json`), "utf8"));
