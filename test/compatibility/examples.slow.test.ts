@@ -31,7 +31,10 @@ beforeAll(async () => {
   // Each run of this benchmark loads four clusters for three seconds.
   const benchmark = "compiled/latency-under-loss.js";
   const code = await readFile(join(project.folder, benchmark), "utf8");
-  await project.write(benchmark, code.replace("runs: 3", "runs: 1"));
+  await project.write(
+    benchmark,
+    code.replace("runs: 3", "runs: 1").replace("seconds: 2, warmUp: 1", "seconds: 0.5, warmUp: 0.1"),
+  );
 });
 afterAll(() => project[Symbol.asyncDispose]());
 
