@@ -18,6 +18,7 @@ import { metaWrite } from "../../../src/storage/tables/layout.ts";
 import { FORMAT } from "../../../src/storage/tables/opening.ts";
 import { allUp, applied, startCluster, startPatient, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { emptyDirectories, get, put } from "../../actors/fixtures/directories.ts";
+import { isSoak } from "../../built/seed.ts";
 import { until } from "../../soak/load.ts";
 
 /** Long enough for a value file. */
@@ -141,6 +142,17 @@ const CASES: [what: string, damage: Damage, starts: boolean, refused: string[], 
   ],
 ];
 
+/** These get the same commands as a case whose repair CI follows. */
+const REPAIRED_ONLY_IN_SOAK = [
+  "a store is another peer's",
+  "a store is empty",
+  "a journal is lost",
+  "a journal is cut",
+  "a value file is missing",
+  "pages are damaged",
+  "cluster.json is missing",
+];
+
 /** Starts the cluster, and stops it once each peer is up or has failed. @returns the failed peers; undefined if it does not start. */
 async function refusedByStart(options: SupervisorOptions): Promise<string[] | undefined> {
   const cluster = await Supervisor.start({ ...options, repair: false }).catch((error) => {
@@ -171,7 +183,7 @@ async function expectWhole(options: SupervisorOptions): Promise<void> {
   expect(await get(cluster)).toBe(VALUE);
 }
 
-test.each(CASES)("inspect, backup and a start agree if %s", async (_, damage, starts, refused, repair) => {
+test.each(CASES)("inspect, backup and a start agree if %s", async (what, damage, starts, refused, repair) => {
   const folder = temporaryFolder();
   const directory = join(folder, "data");
   copy(join(templates, "stopped"), directory);
@@ -184,7 +196,7 @@ test.each(CASES)("inspect, backup and a start agree if %s", async (_, damage, st
   expect(result && (result.skipped ?? []).map(({ peer }) => peer)).toEqual(starts ? refused : undefined);
   expect(await refusedByStart({ directory })).toEqual(starts ? refused : undefined);
 
-  if (repair === "none") return;
+  if (repair === "none" || (!isSoak() && REPAIRED_ONLY_IN_SOAK.includes(what))) return;
   await follow(verdict, folder);
   await expectWhole({ directory: repair === "salvage" ? join(folder, "restored") : directory });
 });
