@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ROOT } from "../../scripts/builds/inputs.mjs";
+import { isSoak } from "../built/seed.ts";
 
 // Runs each kind of command that the README and the manual give for a clone, in one that has never been built.
 
@@ -31,6 +32,14 @@ async function shell(command: string): Promise<string> {
   return (await promisify(execFile)("sh", ["-c", command], { cwd: clone, env })).stdout;
 }
 
+/** Further commands of the kinds that CI runs. */
+const SIMILAR: [string, RegExp][] = [
+  ["npx flotilla lab --help", /flotilla lab/],
+  ["npx flotilla bench start --quick --runs 1 --peers 1", /first commit ms/],
+  ["npx flotilla simulate --seeds 1 --for 1s", /all holds/],
+  ["node examples/inventory.ts", /\S/],
+];
+
 describe("in a fresh clone", { timeout: 600_000 }, () => {
   test.each([
     ["npm start -- --seconds 1 --clients 1", /PASSED/],
@@ -42,18 +51,15 @@ describe("in a fresh clone", { timeout: 600_000 }, () => {
   });
 
   // The first of these builds.
-  test.each([
+  test.each<[string, RegExp]>([
     ["npm run bench -- start --runs 1 --peers 1", /first commit ms/],
     ["node bench/start.ts --runs 1 --peers 1", /first commit ms/],
-    ["npx flotilla lab --help", /flotilla lab/],
-    ["npx flotilla bench start --quick --runs 1 --peers 1", /first commit ms/],
     ["npx flotilla lab BasicAgree3B", /1\/1/],
     ["npx flotilla lab --init raft.ts", /raft\.ts/],
-    ["npx flotilla simulate --seeds 1 --for 1s", /all holds/],
     ["npx flotilla inspect ./data", /p1/],
-    ["node examples/inventory.ts", /\S/],
     ["node --test examples/tutorial/order.test.ts", /fail 0/],
     ["node examples/quickstart.js", /lines in ada's cart: 2/],
+    ...(isSoak() ? SIMILAR : []),
   ])("%s works", async (command, output) => {
     expect(await shell(command)).toMatch(output);
   });

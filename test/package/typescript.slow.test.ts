@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { isSoak } from "../built/seed.ts";
 import { withoutStallWarning } from "../fixtures/stall-warning.ts";
 import { makeProject, type Project } from "./project.ts";
 
@@ -246,14 +247,17 @@ describe("TypeScript in an app that does not run under tsx", () => {
     ["the URL machine.js for machine.ts", ENUM, { "app.mjs": APP.replace("machine.ts", "machine.js") }],
   ];
 
-  it.each(CASES)("uses tsx for %s, without the app's preloads", async (_, head, files) => {
+  /** In CI, the two tests below take turns. */
+  const casesOf = (turn: number) => CASES.filter((_, at) => isSoak() || at % 2 === turn);
+
+  it.each(casesOf(0))("uses tsx for %s, without the app's preloads", async (_, head, files) => {
     const preload = `if (!process.getBuiltinModule("worker_threads").isMainThread) throw new Error("preloaded");`;
     const folder = await appWith({ "machine.ts": machineOf("value", head), "preload.mjs": preload, ...files });
     const flags = ["--no-warnings", "--import", "./preload.mjs"];
     expect(await run(folder, flags)).toEqual({ loader: true, result: "found" });
   });
 
-  it.each(CASES)("needs no tsx beside the module for %s", async (_, head, files) => {
+  it.each(casesOf(1))("needs no tsx beside the module for %s", async (_, head, files) => {
     const outside = await mkdtemp(join(project.folder, "../outside"));
     const all = {
       "package.json": `{ "type": "module" }`,
