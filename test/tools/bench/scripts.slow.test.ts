@@ -8,12 +8,15 @@ import { expect, test } from "vitest";
 import { CASES } from "../../../bench/features/cases.ts";
 import type { BenchDocument } from "../../../src/tools/bench/harness/document.ts";
 import { subfolder } from "../../../src/tools/bench/harness/folder.ts";
+import { isSoak } from "../../built/seed.ts";
 import { isInstalled } from "../../fixtures/programs.ts";
 
 const isLinux = process.platform === "linux";
 const SHORT = "--warm-up 0 --seconds 0.1 --rounds 1";
-/** All cases of features.ts in four parts, since each case starts clusters. */
-const FEATURES = [0, 1, 2, 3].map((part) => Object.keys(CASES).filter((_, at) => at % 4 === part));
+/** Each case of features.ts starts clusters, so CI runs a sample, and the soak all of them in four parts. */
+const FEATURES = isSoak()
+  ? [0, 1, 2, 3].map((part) => Object.keys(CASES).filter((_, at) => at % 4 === part))
+  : [["durable-rows", "filters", "attached-map", "etcd-ranges"]];
 
 test.for([
   { name: "watches", flags: `--watches 10 --outstanding 4 ${SHORT}`, figure: "calls/s" },
