@@ -12,7 +12,7 @@ const SMALLEST: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   throughput: { peers: "1", seconds: "0.1", "warm-up": "0.1", outstanding: "2", durability: "process" },
   limit: { peers: "2", seconds: "0.05", "warm-up": "0.05", outstanding: "2" },
   latency: { peers: "1", seconds: "0.1", "warm-up": "0.1", rate: "100", "state-mb": "0.01" },
-  reads: { seconds: "0.05", "warm-up": "0.05", outstanding: "2", ways: "followers,mixed" },
+  reads: { peers: "2", seconds: "0.05", "warm-up": "0.05", outstanding: "2", ways: "followers,mixed" },
   mix: { seconds: "0.05", "warm-up": "0.05", outstanding: "2", keys: "10", loads: "zipf,unseen" },
   sequential: { peers: "1", appends: "5", "snapshot-every": "0", durability: "process" },
   failover: { faults: "crash,pause,partition,transfer", trials: "1", "election-ms": "50" },

@@ -26,14 +26,16 @@ describe("on threads", { timeout: LONG_MS }, () => {
   });
 
   test("reads wait for a round trip, and the row without a delay is routed too", async () => {
-    const rows = await resultsOf("reads", { ...BRIEFLY, outstanding: "1", ways: "leader", "delay-ms": "0,10" });
+    const flags = { ...BRIEFLY, peers: "2", outstanding: "1", ways: "leader", "delay-ms": "0,10" };
+    const rows = await resultsOf("reads", flags);
     expect(rows).toMatchObject([0, 10].map((delayMs) => ({ series: "flotilla, routed", parameters: { delayMs } })));
     expect(rows[1]?.figures["p50 ms"]?.median).toBeGreaterThan(17);
     expect(rows.map(({ notes }) => notes?.join().includes("no lease"))).toEqual([false, true]);
   });
 
   test("latency includes a round trip", async () => {
-    const rows = await resultsOf("latency", { ...BRIEFLY, rate: "100", "state-mb": "0.01", "delay-ms": "10" });
+    const flags = { ...BRIEFLY, peers: "2", rate: "100", "state-mb": "0.01", "delay-ms": "10" };
+    const rows = await resultsOf("latency", flags);
     expect(rows).toHaveLength(2);
     for (const { figures } of rows) expect(figures["p50 ms"]?.median).toBeGreaterThan(17);
   });
