@@ -5,6 +5,7 @@ import type { Operation } from "../../../../src/tools/testing/history.ts";
 import { checkLinearizable } from "../../../../src/tools/testing/linearizability/check.ts";
 import type { KeyValueInput } from "../../../../src/tools/testing/linearizability/key-value.ts";
 import { keyValueModel } from "../../../../src/tools/testing/linearizability/key-value.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { isLinearizable, perform } from "./brute-force.ts";
 
 type Call = Operation<KeyValueInput, unknown>;
@@ -85,10 +86,12 @@ function randomHistory(seed: number, kinds: readonly KeyValueInput["op"][]): Cal
   }
 }
 
+const HISTORIES = isSoak() ? 10_000 : 2_500;
+
 test.each([
-  [10_000, "values", PLAIN],
-  [10_000, "values and versions", VERSIONED],
-  [2_500, "counters and deadlines", TIMED],
+  [HISTORIES, "values", PLAIN],
+  [HISTORIES, "values and versions", VERSIONED],
+  [HISTORIES / 4, "counters and deadlines", TIMED],
 ])("decides %i small histories of %s in the same way as a checker that tries every order", async (count, _, kinds) => {
   const verdicts = { ok: 0, illegal: 0, undecided: 0 };
   for (let seed = 0; seed < count; seed++) {
