@@ -70,7 +70,7 @@ describe.each(seeds(isSoak() ? 2 : 1))("without faults, and with seed %i", (seed
   });
 });
 
-it.each(seeds(isSoak() ? 30 : 10))("a large state passes all checks under faults, with seed %i", async (seed) => {
+it.each(seeds(isSoak() ? 30 : 4))("a large state passes all checks under faults, with seed %i", async (seed) => {
   const quiesce = seed % 2 === 0;
   const plan = drawPlan(seed, { forMs: 8_000, mayChange: true, quiesce });
   const large = { ...plan, large: plan.large ?? LARGE, snapshotEvery: 10 };

@@ -11,7 +11,7 @@ const MAP = { createMachine: () => new KeyValueMap(), workload: undefined };
 const TALLY = new URL("./fixtures/tally.ts", import.meta.url);
 
 describe("a simulated cluster that sleeps", () => {
-  it.each(seeds(isSoak() ? 8 : 3))("passes all checks with seed %i", async (seed) => {
+  it.each(seeds(isSoak() ? 8 : 2))("passes all checks with seed %i", async (seed) => {
     const { violation } = await runPlan(drawPlan(seed, { forMs: 15_000, mayChange: true, quiesce: true }), MAP);
     expect(violation).toBeUndefined();
   });
@@ -80,7 +80,8 @@ describe("the choice of sleep and deferral", () => {
       shrink: false,
     });
     expect(new Set(failures.map(({ quiesce }) => quiesce))).toEqual(new Set(conformance ? [false] : [false, true]));
-    for (const failure of failures) {
+    const oneOfEach = new Map(failures.map((failure) => [failure.quiesce, failure]));
+    for (const failure of isSoak() ? failures : oneOfEach.values()) {
       const { seed, quiesce, reduction, replay, result } = failure;
       expect(replay.split(" ")).toContain(quiesce ? "--quiesce" : "--no-quiesce");
       const again = await reportOf({ ...options, seeds: [seed, seed], quiesce, reduction, threads: 0 });

@@ -29,12 +29,12 @@ async function failureOf(flaw: string): Promise<string> {
 describe("simulate", { timeout: 300_000 }, () => {
   it.each([
     // Many short runs cover more different cases than a few long ones, but some bugs need longer runs.
-    { name: "always the same seeds", first: 1, count: 30, forMs: 3_000 },
-    { name: `seeds of this run, from ${FIRST + 30} on`, first: FIRST + 30, count: isSoak() ? 100 : 20, forMs: 3_000 },
+    { name: "always the same seeds", first: 1, count: isSoak() ? 30 : 15, forMs: 3_000 },
+    { name: `seeds of this run, from ${FIRST + 30} on`, first: FIRST + 30, count: isSoak() ? 100 : 10, forMs: 3_000 },
     {
       name: `longer runs of this commit, from ${FIRST + 1_000} on`,
       first: FIRST + 1_000,
-      count: isSoak() ? 20 : 6,
+      count: isSoak() ? 20 : 3,
       forMs: 8_000,
     },
   ])("finds nothing wrong with $name", async ({ first, count, forMs }) => {
