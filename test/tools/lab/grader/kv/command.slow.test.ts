@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { describe, expect, inject, test } from "vitest";
+import { isSoak } from "../../../../built/seed.ts";
 import { editedKvText } from "../fixtures/kv/edited.ts";
 import { before, START } from "../fixtures/kv/edits.ts";
 import { project } from "../project.ts";
@@ -29,9 +30,12 @@ describe("flotilla lab --kv", { timeout: 600_000 }, () => {
   });
 
   test("it passes the lab's tests of 4B on a correct Raft", async () => {
-    const { out } = await (await project()).lab("--kv", KV, "--raft", RAFT, "Snapshot", "Speed4B", ...seed(), "--json");
+    // The second of CI's tests combines the faults of the others.
+    const snapshots = isSoak() ? ["Snapshot"] : ["SnapshotRPC4B", "SnapshotUnreliableRecoverConcurrentPartition4B"];
+    const { lab } = await project();
+    const { out } = await lab("--kv", KV, "--raft", RAFT, ...snapshots, "Speed4B", ...seed(), "--json");
     const tests: Graded[] = JSON.parse(out);
-    expect(tests).toHaveLength(9);
+    expect(tests).toHaveLength(isSoak() ? 9 : 3);
     expect(notPassed(tests)).toEqual([]);
   });
 
