@@ -4,7 +4,7 @@ import { drawFailure } from "../../../../src/tools/testing/simulator/draw-failur
 import { simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
 import { reportOf } from "../fixtures/report-of.ts";
 
-const HERE = { seeds: [1, 3], forMs: 1_500, threads: 0, shrink: false } as const;
+const HERE = { seeds: [1, 3], forMs: 1_500, peers: 1, threads: 0, shrink: false } as const;
 const ON_A_THREAD = { seeds: [1, 1], forMs: 500, threads: 1, solo: false } as const;
 
 const moduleOf = (source: string) => `data:text/javascript,${encodeURIComponent(source)}`;
@@ -44,7 +44,8 @@ it.each([
   ["counter", "{ throw new Error('oversold'); }", "oversold"],
   ["counter", "[]", "check returned []. It must be synchronous, and return undefined if all is right"],
 ] as const)("the check of a %s fails its seed with %s", async (kind, body, message) => {
-  const { failures } = await reportOf({ ...HERE, machine: KINDS[kind]({ workload: `check: (m) => ${body}` }) });
+  const machine = KINDS[kind]({ workload: `check: (m) => ${body}` });
+  const { failures } = await reportOf({ ...HERE, machine, solo: false });
   expect(failures).toMatchObject([{ seed: 1, result: { violation: { message: `p1: ${message}` } } }]);
 });
 
