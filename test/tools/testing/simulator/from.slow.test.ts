@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { simulateSeeds } from "../../../../src/cli/simulate/command.ts";
 import { type SimulateOptions, simulate } from "../../../../src/tools/testing/simulator/simulate.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { reportOf } from "../fixtures/report-of.ts";
 import { ledger, moduleOf, wallet } from "./fixtures/releases.ts";
 
@@ -16,6 +17,18 @@ const FEE_FOR_ALL = wallet("version = 2; appliesSince = 1; fee() { return 1; }")
 const TO_CENTS = `version = 2; appliesSince = 1;
   migrate(from, state) { for (const [key, euros] of state.entries()) state.put(key, euros * 100); }`;
 
+type Deploy = [name: string, from: string, machine: string];
+/** Correct deploys that CI plays only in solo runs. */
+const MORE_DEPLOYS: Deploy[] = [
+  ["results of another shape", WALLET, wallet("version = 2; appliesSince = 1; result() { return [this.total]; }")],
+  [
+    "random ids in old commands",
+    wallet("version = 1; ids = true;"),
+    wallet("version = 2; appliesSince = 1; ids = true;"),
+  ],
+  ["the same machine", WALLET, WALLET],
+];
+
 function deploy(from: string, machine: string, options: SimulateOptions) {
   return reportOf({ ...options, from: moduleOf(from), machine: moduleOf(machine) });
 }
@@ -24,29 +37,23 @@ describe.each([
   ["solo runs", SOLO],
   ["clusters", CLUSTERS],
 ])("in %s", (_, options) => {
-  test.each([
+  test.each<Deploy>([
     [
       "a new rule that looks at context.version",
       WALLET,
       wallet("version = 2; appliesSince = 1; fee(v) { return v - 1; }"),
     ],
-    ["results of another shape", WALLET, wallet("version = 2; appliesSince = 1; result() { return [this.total]; }")],
     [
       "a migration",
       LEDGER,
       ledger(`${TO_CENTS} scale(version) { return version < 2 ? 1 : 100; }`, "value % 100 === 0"),
     ],
     [
-      "random ids in old commands",
-      wallet("version = 1; ids = true;"),
-      wallet("version = 2; appliesSince = 1; ids = true;"),
-    ],
-    [
       "another error for the same commands",
       wallet("version = 1; note({ cents }) { if (cents > 50) throw new Error('too much'); }"),
       wallet("version = 2; appliesSince = 1; note({ cents }) { if (cents > 50) throw new RangeError('over 50'); }"),
     ],
-    ["the same machine", WALLET, WALLET],
+    ...(options.solo || isSoak() ? MORE_DEPLOYS : []),
   ])("a deploy with %s passes", async (_, from, machine) => {
     const { failures, warnings, deploys, commands } = await deploy(from, machine, options);
     expect(failures).toEqual([]);
