@@ -7,7 +7,7 @@ import { restore } from "../../src/index.ts";
 import { type Etcd, startEtcd } from "../../src/services/etcd/index.ts";
 import { Host, moveFromEtcd, moveToEtcd } from "../../src/services/hosts/index.ts";
 import { PATIENT, temporaryFolder } from "../actors/fixtures/cluster.ts";
-import { seeds } from "../built/seed.ts";
+import { isSoak, seeds } from "../built/seed.ts";
 import { type Balance, balanceOf, deploy, kill, type Release, walletOf } from "./fixtures/releases.ts";
 
 // A command keeps its meaning: through random deploys, rollbacks, kills, restores, moves and new peers, the wallet equals a
@@ -48,7 +48,7 @@ class History {
   async round(): Promise<void> {
     const snapshotEvery = this.#pick([0, 3]);
     // Releases of one version differ only in `appliesSince`, so their commands keep their meaning.
-    const options = { snapshotEvery, checkReplay: false };
+    const options = { snapshotEvery, checkReplay: false, verify: isSoak() ? undefined : false } as const;
     const supervisor = await this.#deploy((release) => deploy(this.#directory, release, options));
     if (this.#durable || snapshotEvery > 0) this.#noteState();
     await this.#payAndCheck(supervisor, () => balanceOf(supervisor));

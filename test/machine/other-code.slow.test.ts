@@ -34,7 +34,7 @@ function appOf(source: string) {
   const [module, directory] = [join(temporaryFolder(), "wallet.mjs"), temporaryFolder()];
   const edit = (text: string) => writeFileSync(module, text);
   edit(source);
-  const defaults = { directory, machine: module, restart: false, durability: "process" } as const;
+  const defaults = { directory, machine: module, restart: false, durability: "process", verify: false } as const;
   const start = (options: SupervisorOptions = {}) => startCluster({ ...defaults, ...options });
   return { module, edit, start, forgetCode: () => forgetCode(directory) };
 }

@@ -6,10 +6,21 @@ import { restore } from "../../src/index.ts";
 import { declarationOf } from "../../src/machine/release/versions.ts";
 import { simulateCluster } from "../../src/tools/testing/index.ts";
 import { PATIENT, raftError, startCluster, temporaryFolder } from "../actors/fixtures/cluster.ts";
-import { balanceOf, deploy, forgetCode, kill, pay, type Release, walletOf } from "./fixtures/releases.ts";
+import {
+  balanceOf,
+  deploy as deployRelease,
+  forgetCode,
+  kill,
+  pay,
+  type Release,
+  walletOf,
+} from "./fixtures/releases.ts";
 
-/** The cheapest cluster. A verification would start a process at each restart. */
-const ONE = { peers: 1, verify: false } as const;
+const ONE = { peers: 1 } as const;
+
+/** A verification would start a process for each peer at each restart. */
+const deploy: typeof deployRelease = (directory, release, options) =>
+  deployRelease(directory, release, { verify: false, ...options });
 
 /** A directory in which a release has accepted these payments, and was killed before any snapshot. It lacks their code. */
 async function killedAfter(release: Release, payments: number[], options = {}): Promise<string> {
