@@ -5,7 +5,8 @@ import { inspectArchive } from "../../../src/cluster/archive/inspect-archive.ts"
 import { PATIENT, raftError, temporaryFolder } from "../../actors/fixtures/cluster.ts";
 import { balanceOf, deploy, pay } from "../../machine/fixtures/releases.ts";
 
-const ONE = { peers: 1 } as const;
+/** The cheapest cluster. A verification would start a process after each restore. */
+const ONE = { peers: 1, verify: false } as const;
 
 test("an archive keeps the versions, and a release that cannot replay it does not take it over", async () => {
   const url = temporaryFolder();

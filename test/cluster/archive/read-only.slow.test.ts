@@ -11,16 +11,19 @@ import type Classes from "./fixtures/counter.ts";
 /** Classes from a module are not shared between two calls of `open`, so the second attaches as another process would. */
 const CLASSES = compiled("test/cluster/archive/fixtures/counter.ts");
 
+/** The cheapest cluster. A verification would start a process at each restart. */
+const ONE = { peers: 1, verify: false } as const;
+
 function attach(directory: string, url: string, readOnly: boolean) {
   const { logger } = problemLog();
   const archive = { url, ...ON_REQUEST };
-  return open<typeof Classes>(CLASSES, { directory, archive, attach: true, peers: 1, readOnly, logger });
+  return open<typeof Classes>(CLASSES, { ...ONE, directory, archive, attach: true, readOnly, logger });
 }
 
 async function restoredCount(url: string): Promise<number> {
   const directory = newDirectory();
   await restore(url, directory, { peers: 1 });
-  await using app = await open<typeof Classes>(CLASSES, { directory, peers: 1, readOnly: true });
+  await using app = await open<typeof Classes>(CLASSES, { ...ONE, directory, readOnly: true });
   return await app.Counter.get("a").read();
 }
 
@@ -68,7 +71,7 @@ test("a read-only owner keeps the recorded retainMs, and says so if there is non
   const { directory, url } = newPlace();
   const { logger, problems } = problemLog();
   const start = (readOnly: boolean, retainMs: number) =>
-    open<typeof Classes>(CLASSES, { directory, archive: { url, retainMs }, attach: true, peers: 1, readOnly, logger });
+    open<typeof Classes>(CLASSES, { ...ONE, directory, archive: { url, retainMs }, attach: true, readOnly, logger });
   const purgeThroughReader = async () => {
     await using owner = await start(true, 1_000);
     await using guest = await start(false, 2_000);
@@ -106,7 +109,7 @@ class Order {
 /** A directory with two payments, of which its archive has the first, and a copy of it with only that one. */
 async function withUnsentCall() {
   const [{ directory, url }, outdated] = [newPlace(), newDirectory()];
-  const start = (options: object) => open({ Order }, { directory, peers: 1, logger: problemLog().logger, ...options });
+  const start = (options: object) => open({ Order }, { ...ONE, directory, logger: problemLog().logger, ...options });
   for (const archive of [url, undefined]) {
     if (archive === undefined) cpSync(directory, outdated, { recursive: true });
     await using app = await start({ archive });

@@ -19,7 +19,7 @@ const MISMATCH = { code: "ERR_ARCHIVE_MISMATCH" };
 
 /** Runs a cluster of one peer for one command. */
 async function runOnce(directory: string, url: string, text: string): Promise<void> {
-  await using cluster = await startCluster({ directory, peers: 1, archive: url });
+  await using cluster = await startCluster({ directory, peers: 1, verify: false, archive: url });
   await append(cluster, text);
   await cluster.archived(PATIENT);
 }
