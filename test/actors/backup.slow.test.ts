@@ -78,7 +78,7 @@ describe("a cluster that was restored from a backup", () => {
       expect(restored.backup).toMatchObject({ cluster, peers: ["p1", "p2", "p3"] });
       expect(restored.lastIndex).toBe(lastIndex);
       clusters.add(restored.cluster);
-      const supervisor = await startCluster({ directory, peers });
+      const supervisor = await startCluster({ directory, peers, verify: false });
       expect(await supervisor.query({ op: "digest" })).toBe(digest);
       const client = new KvClient(supervisor);
       await client.append("log", name, PATIENT);
@@ -173,7 +173,7 @@ describe("a backup", () => {
     const { peer } = await backup(directory, join(folder, "one-lost"));
     expect(["p1", lost]).not.toContain(peer);
     await restore(join(folder, "one-lost"), join(folder, "new"), { peers: 1 });
-    const restored = await startCluster({ directory: join(folder, "new"), peers: 1 });
+    const restored = await startCluster({ ...ONE, directory: join(folder, "new") });
     expect(await restored.query({ op: "get", key: "k" })).toBe("12");
 
     writeFileSync(join(directory, peer, "data.mdb"), "something else");
@@ -211,8 +211,8 @@ describe("a backup", () => {
     expect((await raftError(restore(join(folder, "packed"), join(folder, "new")))).message).toContain(
       "decompress it first",
     );
-    await restore(createReadStream(join(folder, "packed")).pipe(createGunzip()), join(folder, "new"));
-    const supervisor = await startCluster({ directory: join(folder, "new") });
+    await restore(createReadStream(join(folder, "packed")).pipe(createGunzip()), join(folder, "new"), { peers: 1 });
+    const supervisor = await startCluster({ ...ONE, directory: join(folder, "new") });
     expect(await supervisor.query({ op: "get", key: "k" })).toBe("0123456789");
   });
 

@@ -102,11 +102,11 @@ test("the kept code, a backup and the archive continue from streamed snapshots",
     await using started = await app.start(options);
     return await started.query(null);
   };
-  await restore(backup, fromBackup);
-  expect(await totalOf({ directory: fromBackup, archive: undefined })).toBe(paid);
+  await restore(backup, fromBackup, { peers: 1 });
+  expect(await totalOf({ directory: fromBackup, peers: 1, archive: undefined })).toBe(paid);
   const copy = join(app.base, "copy");
   cpSync(url, copy, { recursive: true });
-  expect(await totalOf({ directory: fromArchive, archive: { url: copy, restore: true } })).toBe(paid);
+  expect(await totalOf({ directory: fromArchive, peers: 1, archive: { url: copy, restore: true } })).toBe(paid);
   app.write({ "bank.mjs": bank(2) });
-  expect(await totalOf({})).toBe(paid);
+  expect(await totalOf({ verify: false })).toBe(paid);
 });

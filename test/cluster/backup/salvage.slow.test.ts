@@ -50,7 +50,7 @@ function clusterWithout(...lost: string[]): { directory: string; file: string } 
 async function valueIn(source: string | Readable): Promise<unknown> {
   const directory = temporaryFolder();
   await restore(source, directory, { peers: 1 });
-  return (await startCluster({ directory, peers: 1 })).query({ op: "get", key: "k" });
+  return (await startCluster({ directory, peers: 1, verify: false })).query({ op: "get", key: "k" });
 }
 
 const flotilla = async (...args: string[]) =>

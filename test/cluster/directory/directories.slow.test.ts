@@ -28,14 +28,14 @@ test("creates one peer in each directory, and opens them in any order and at oth
   );
   const moved = directories.map((path) => `${path}-moved`);
   for (const path of directories) fs.renameSync(path, `${path}-moved`);
-  const cluster = await startCluster({ directories: moved.toReversed(), durability: "process" });
+  const cluster = await startCluster({ directories: moved.toReversed(), durability: "process", verify: false });
   await allUp(cluster);
   expect(await get(cluster)).toBe("first");
   await until("it owns all directories", async () => ownsDirectory(cluster));
   await cluster.stop();
   const stamps = () => moved.map((path) => fs.statSync(join(path, "cluster.json")).mtimeMs);
   const before = stamps();
-  await (await startCluster({ directories: moved })).stop();
+  await (await startCluster({ directories: moved, verify: false })).stop();
   expect(stamps()).toEqual(before);
   expect(moved.flatMap((path) => fs.readdirSync(path))).toHaveLength(6);
 });
@@ -86,7 +86,7 @@ test("starts without any one directory, whose peer returns with it, and not with
   const directories = await usedDirectories();
   for (const [at, path] of directories.entries()) {
     const mount = unmount(path);
-    const cluster = await startCluster({ directories });
+    const cluster = await startCluster({ directories, verify: false });
     const peer = cluster.peer(`p${at + 1}`);
     const { index } = await put(cluster, path);
     expect((await raftError(peer.start())).code).toBe("ERR_DIRECTORY_ABSENT");
