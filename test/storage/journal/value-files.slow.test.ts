@@ -326,10 +326,11 @@ describe("a store's value files", () => {
     expect(longIn(await open(left(), { born: true }), last.lastIndex - 1)).toEqual(
       indices(last.lastIndex - 1, last.lastIndex),
     );
-    for (let save = 0; save < MORE_THAN_A_FILE + 2; save++) {
-      last = appendLong(store, last);
+    const step = isSoak() ? 1 : 4;
+    for (let save = 0; save < MORE_THAN_A_FILE + 2; save += step) {
+      last = appendLong(store, last, step);
       const found = await open(left(), { born: true });
-      expect(longIn(found, last.lastIndex - 1)).toEqual(indices(last.lastIndex - 1, last.lastIndex));
+      expect(longIn(found, last.lastIndex - step)).toEqual(indices(last.lastIndex - step, last.lastIndex));
       await found.close();
     }
   });
