@@ -10,6 +10,7 @@ import type {
 import { decode, pack } from "../../../../src/machine/codec/codec.ts";
 import { joinRows } from "../../../../src/machine/codec/rows.ts";
 import { setEdition } from "../../../../src/machine/release/edition.ts";
+import { isSoak } from "../../../built/seed.ts";
 import { durableMap, type MapUnderTest } from "../../../machine/fixtures/durable-map.ts";
 import { peersMap } from "../../../machine/fixtures/peers-map.ts";
 
@@ -147,7 +148,7 @@ describe.each(KINDS)("%s", (_, make) => {
         expect(contentOf(map)).toStrictEqual(twin.sorted());
         expect(map.query({ op: "size" })).toBe(twin.pairs.length);
       }),
-      { numRuns: 300 },
+      { numRuns: isSoak() ? 300 : 100 },
     );
   });
 
@@ -163,6 +164,7 @@ describe.each(KINDS)("%s", (_, make) => {
         restored.restore(snapshot);
         expect(contentOf(restored)).toStrictEqual(content);
       }),
+      { numRuns: isSoak() ? 100 : 40 },
     );
   });
 
@@ -187,6 +189,7 @@ describe.each(KINDS)("%s", (_, make) => {
           }
         }
       }),
+      { numRuns: isSoak() ? 100 : 40 },
     );
   });
 
