@@ -74,8 +74,8 @@ function chartOf(results: readonly BenchResult[], figure: string, over = ""): Ch
   const isNumeric = values.every((value) => typeof value === "number");
   const lines = linesOf(results, { over, figures: [figure], known: [], ...(!isNumeric && { categories: values }) });
   const heights = lines.flatMap(({ points }) => points.flatMap(({ y, low = y, high = y }) => [low, high]));
-  // The parameter of `nemesis` is named for its tables, which read "crash of leader".
-  const label = over === "of" ? "role" : over;
+  // In `nemesis`, the parameter "of" is the role of the peer that has the fault.
+  const label = results[0]?.bench === "nemesis" && over === "of" ? "role" : over;
   return {
     title: `${results[0]?.bench}: ${figure}${label && ` over ${label}`}`,
     x: isNumeric ? numericAxis(label, values) : categoryAxis(label, values),
