@@ -1,4 +1,4 @@
-import type { StateWriter } from "./state-machine.ts";
+import type { StateRange, StateWriter } from "./state-machine.ts";
 
 /** The keys of the methods behind the functions of this module. */
 export const BLIND_DELETE: unique symbol = Symbol.for("flotilla.erase");
@@ -6,6 +6,7 @@ export const INSERT: unique symbol = Symbol.for("flotilla.insert");
 export const PUT_TEXT: unique symbol = Symbol.for("flotilla.putText");
 export const PUT_DECODED: unique symbol = Symbol.for("flotilla.putDecoded");
 export const GET_STORED: unique symbol = Symbol.for("flotilla.getStored");
+export const FIRST_KEYS: unique symbol = Symbol.for("flotilla.firstKeys");
 export const DEFER: unique symbol = Symbol.for("flotilla.defer");
 
 /**
@@ -23,6 +24,7 @@ export interface BuiltInWriter extends StateWriter {
 export interface OverlayWriter extends BuiltInWriter {
   [PUT_DECODED](key: string, value: unknown, bytes: number): void;
   [GET_STORED](key: string): StoredValue | undefined;
+  [FIRST_KEYS](range: StateRange, count: number): string[];
 }
 
 /** A value of the state that has been found, but not decoded. Later writes do not change it. */
@@ -67,6 +69,11 @@ export function putDecoded(state: StateWriter, key: string, value: unknown, byte
 /** Like `get`, for a command that may need only a part of the value. */
 export function getStored(state: StateWriter, key: string): StoredValue | undefined {
   return (state as OverlayWriter)[GET_STORED](key);
+}
+
+/** The first `count` keys of a range. Unlike `entries`, it reads no further ahead than that, and decodes no values. */
+export function firstKeys(state: StateWriter, range: StateRange, count: number): string[] {
+  return (state as OverlayWriter)[FIRST_KEYS](range, count);
 }
 
 /**

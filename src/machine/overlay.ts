@@ -5,6 +5,7 @@ import { type KeyRange, type PagedTable, readRange } from "../base/sorted-record
 import {
   BLIND_DELETE,
   DEFER,
+  FIRST_KEYS,
   GET_STORED,
   INSERT,
   type OverlayWriter,
@@ -201,6 +202,13 @@ export class Overlay {
       const isEncoded = typeof value !== "string" && !(value instanceof Decoded);
       return { bytes: isEncoded ? value : undefined, decode: () => this.#decode(key, value) };
     },
+    [FIRST_KEYS]: (range, count) => {
+      const keys: string[] = [];
+      for (const { key } of this.#records(range, count)) {
+        if (!this.#isDeleted(key) && keys.push(key) === count) break;
+      }
+      return keys;
+    },
     [DEFER]: (write) => {
       this.#deferred = write;
     },
@@ -284,16 +292,21 @@ export class Overlay {
     }
   }
 
-  *#entries({ prefix = "", from = "", to, reverse }: StateRange = {}): Generator<readonly [string, unknown]> {
+  *#entries(range: StateRange = {}): Generator<readonly [string, unknown]> {
+    for (const { key, value } of this.#records(range, MIN_PAGE)) {
+      if (!this.#isDeleted(key)) yield [key, this.#decode(key, value)];
+    }
+  }
+
+  /** The records of a range, some of which may be deleted. @param limit the length of the first page. */
+  #records({ prefix = "", from = "", to, reverse }: StateRange, limit: number) {
     this.settle();
     const end = shortened(smaller(to ?? AFTER_ALL_KEYS, endOf(prefix)));
-    const range = { from: shortened(from > prefix ? from : prefix), to: end, limit: MIN_PAGE, reverse };
+    const range = { from: shortened(from > prefix ? from : prefix), to: end, limit, reverse };
     // The reader may write between two steps.
     const puts = { keys: () => this.#keysOfPuts(), value: (key: string) => this.#changes.get(key), isLive: true };
     const table = { page: (part: KeyRange) => this.#uncoveredRecords().page(part) };
-    for (const { key, value } of mergeChanges(readRange(table, range, MAX_PAGE), puts, range)) {
-      if (!this.#isDeleted(key)) yield [key, this.#decode(key, value)];
-    }
+    return mergeChanges(readRange(table, range, MAX_PAGE), puts, range);
   }
 
   #keysOfPuts(): SortedKeys {

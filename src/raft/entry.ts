@@ -9,7 +9,7 @@ import { InvariantError, invariant } from "../base/errors/errors.ts";
  *     header  0 u32 checksum      of the bytes after it; written and checked by stores; each change of the batch sets it to 0
  *             4 u32 byteLength    of the whole batch
  *             8 u8  format        1
- *             9 u8  edition       of the rules by which its commands are applied: 2; 1 in 0.3.0; 0 up to 0.2.0
+ *             9 u8  edition       of the rules by which its commands are applied: 3; 2 in 0.4.0; 1 in 0.3.0; 0 up to 0.2.0
  *            12 u32 count         of entries, at least 1
  *            16 f64 firstIndex
  *            24 f64 term
@@ -63,7 +63,7 @@ export const BATCH_HEADER_BYTES = 48;
 export const ENTRY_HEADER_BYTES = 8;
 const FORMAT = 1;
 /** The edition of the commands that this build packs. */
-export const EDITION = 2;
+export const EDITION = 3;
 
 /** The half-open range [`start`, `end`) of a byte array. */
 export interface ByteRange {

@@ -41,7 +41,7 @@ describe.each(versionsOf("raffle"))("a directory of version %s", (version) => {
     const { format, bases } = await inspectArchive(url);
     expect(format).toBe(1);
     await using _app = await start();
-    await expect.poll(() => inspectArchive(url)).toMatchObject({ format: 5, bases: [...bases, {}], problems: [] });
+    await expect.poll(() => inspectArchive(url)).toMatchObject({ format: 6, bases: [...bases, {}], problems: [] });
   });
 
   test("that was copied while it ran is refused, before and after runs without the archive", async () => {

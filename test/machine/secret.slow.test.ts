@@ -138,6 +138,6 @@ test("a store keeps its format until a release is admitted, and its new archive 
   await allUp(supervisor);
   await supervisor.archived(PATIENT);
   await supervisor.stop();
-  expect(await formats()).toEqual([6, 6, 6]);
-  expect(await inspectArchive(archive)).toMatchObject({ format: 5 });
+  expect(await formats()).toEqual([7, 7, 7]);
+  expect(await inspectArchive(archive)).toMatchObject({ format: 6 });
 });

@@ -27,7 +27,7 @@ export const FORMAT = 1;
  * an empty segment that precedes the first such entries after an older base. Other segments keep format 1, since a writer
  * of such a build must read the last one to learn that it was replaced.
  */
-export const LATEST_FORMAT = 5;
+export const LATEST_FORMAT = 6;
 const MAGIC = Buffer.from("flotarch");
 const [CHECKSUM_AT, FORMAT_AT, CONTENT_AT] = [8, 12, 16];
 

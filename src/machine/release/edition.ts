@@ -27,3 +27,8 @@ export function isFirstEdition(): boolean {
 export function isSinceThirdEdition(): boolean {
   return running.edition >= 2;
 }
+
+/** Whether the running command was logged by a later release than 0.4.0, or does not come from a log. */
+export function isSinceFourthEdition(): boolean {
+  return running.edition >= 3;
+}

@@ -38,10 +38,10 @@ import type { Kinds } from "../../machine/release/kind-rules.ts";
  *
  * Invariant: a batch or a snapshot is written only under a guard of its format; see `join`.
  */
-export const PREFIX_FORMAT = 5;
+export const PREFIX_FORMAT = 6;
 /** The formats that this build reads. Formats 2 and 3 marked only guards. */
-const JSON_FORMATS: readonly unknown[] = [1, 2, 3, 4, PREFIX_FORMAT];
-const BATCH_FORMATS: readonly unknown[] = [1, 4, PREFIX_FORMAT];
+const JSON_FORMATS: readonly unknown[] = [1, 2, 3, 4, 5, PREFIX_FORMAT];
+const BATCH_FORMATS: readonly unknown[] = [1, 4, 5, PREFIX_FORMAT];
 
 /** The keys from `key` up to but not including `range_end`. */
 type KeyRange = { readonly key: string; readonly range_end: string };

@@ -12,7 +12,7 @@ import { describeLack, describeSnapshot, lacksState, openSnapshots } from "./sna
 import type { Bounds } from "./sweeping.ts";
 
 /** The format of the stores that this build writes. Earlier formats are subsets of it, and a later one is refused. */
-export const FORMAT = 6;
+export const FORMAT = 7;
 
 /** The result of opening a store. */
 export interface OpenedRecords {

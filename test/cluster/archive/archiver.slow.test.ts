@@ -167,9 +167,9 @@ test("a release that reads an older base is stopped before the new entries, and 
 test("an archive of a later format is neither read nor continued", async () => {
   const { world, run, directory } = await begin();
   run.process.isAlive = false;
-  setFormat(world, `log/${world.store.names("log").at(-1)}`, 6);
+  setFormat(world, `log/${world.store.names("log").at(-1)}`, 7);
   const before = new Map(world.store.files);
-  const error = { code: "ERR_STORAGE_LOST", message: expect.stringMatching(/has format 6.*upgrade it/) };
+  const error = { code: "ERR_STORAGE_LOST", message: expect.stringMatching(/has format 7.*upgrade it/) };
   expect(await world.restore()).toMatchObject(error);
   await expect(world.inspect()).rejects.toMatchObject(error);
   await expect(world.finish("a takeover", world.takeOver(LATEST))).rejects.toMatchObject(error);

@@ -10,7 +10,7 @@ import { VirtualTime } from "./virtual-time.ts";
 
 const layout = new Layout(PREFIX);
 /** The formats of the guards that earlier builds write and read. */
-const EARLIER = [1, 2, 3, 4];
+const EARLIER = [1, 2, 3, 4, 5];
 
 let time: VirtualTime;
 let etcd: ModelEtcd;

@@ -182,10 +182,10 @@ describe("a backup", () => {
 
   it("is refused with a clear message if its format is newer", async () => {
     const bytes = backupOfFilled(() => {});
-    bytes.writeUInt32LE(5, 8);
+    bytes.writeUInt32LE(6, 8);
     expect(await refusal(bytes)).toMatchObject({
       code: "ERR_STORAGE_LOST",
-      message: expect.stringContaining("format 5"),
+      message: expect.stringContaining("format 6"),
     });
   });
 });

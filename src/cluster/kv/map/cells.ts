@@ -17,6 +17,8 @@ export interface Cell extends Omit<KeyValueEntry, "expiresAt"> {
 export interface Deadline {
   readonly expiresAt: number;
   readonly key: string;
+  /** Its key in the index of deadlines. */
+  readonly indexed: string;
 }
 
 /** The entries of a key-value map, including those that have expired but are not removed yet; see expiry.ts. */

@@ -1,9 +1,10 @@
+import { invariant } from "../../../base/errors/errors.ts";
 import { ownModule } from "../../../home.ts";
-import { blindDelete, getStored, putDecoded, type StoredValue } from "../../../machine/built-in-writer.ts";
+import { blindDelete, firstKeys, getStored, putDecoded, type StoredValue } from "../../../machine/built-in-writer.ts";
 import { endOfValue, uintAt } from "../../../machine/codec/msgpack.ts";
 import { BUILT_IN_VERSION } from "../../../machine/offers.ts";
 import { noteBuiltIn, noteMapClass } from "../../../machine/release/kinds.ts";
-import type { DurableStateMachine, StateReader, StateWriter } from "../../../machine/state-machine.ts";
+import type { DurableStateMachine, StateRange, StateReader, StateWriter } from "../../../machine/state-machine.ts";
 import { type Cell, type Cells, type Deadline, entryWith, type WritableCells } from "./cells.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { deadlineKey, deadlineOf } from "./expiry.ts";
@@ -104,9 +105,7 @@ class StoredCells implements Cells {
   }
 
   *deadlines(): Generator<Deadline> {
-    // Beginning at the first deadline skips the deleted records that a write-back has yet to remove.
-    const from = DEADLINE + deadlineKey(Math.min(this.firstDeadline, Number.MAX_SAFE_INTEGER));
-    for (const [key] of this.#state.entries({ prefix: DEADLINE, from })) yield deadlineOf(key.slice(DEADLINE.length));
+    for (const [key] of this.#state.entries(deadlinesFrom(this.firstDeadline))) yield deadlineOf(key, DEADLINE.length);
   }
 
   get(key: string): Cell | undefined {
@@ -215,6 +214,25 @@ class StoredWritableCells extends StoredCells implements WritableCells {
     } else state.put(ENTRY + key, record);
   }
 
+  firstDeadlines(count: number): Deadline[] {
+    const keys = firstKeys(this.#writer, deadlinesFrom(this.firstDeadline), count);
+    return keys.map((key) => deadlineOf(key, DEADLINE.length));
+  }
+
+  drop(due: readonly Deadline[]): number {
+    let highest = 0;
+    for (const { key, indexed } of due) {
+      const entryKey = ENTRY + key;
+      const stored = getStored(this.#writer, entryKey);
+      invariant(stored !== undefined, () => `the key ${JSON.stringify(key)} has a deadline, but no entry`);
+      highest = Math.max(highest, new LazyCell(key, stored).version);
+      blindDelete(this.#writer, entryKey);
+      blindDelete(this.#writer, indexed);
+    }
+    if (due.length > 0) this.size -= due.length;
+    return highest;
+  }
+
   #moveDeadline(key: string, from: number | undefined, to: number | undefined): void {
     if (from === to) return;
     if (from !== undefined) blindDelete(this.#writer, DEADLINE + deadlineKey(from, key));
@@ -222,6 +240,11 @@ class StoredWritableCells extends StoredCells implements WritableCells {
     this.#writer.put(DEADLINE + deadlineKey(to, key), true);
     if (to < this.firstDeadline) this.firstDeadline = to;
   }
+}
+
+/** The index of deadlines. Beginning at the first one skips the deleted records that a write-back has yet to remove. */
+function deadlinesFrom(firstDeadline: number): StateRange {
+  return { prefix: DEADLINE, from: DEADLINE + deadlineKey(Math.min(firstDeadline, Number.MAX_SAFE_INTEGER)) };
 }
 
 /** An entry whose value is decoded only if it is read. A put needs only the version. */

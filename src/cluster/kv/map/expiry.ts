@@ -1,3 +1,4 @@
+import { isFirstEdition, isSinceFourthEdition } from "../../../machine/release/edition.ts";
 import type { Cell, Cells, Deadline, WritableCells } from "./cells.ts";
 import { removeCell } from "./cells.ts";
 import { MAX_TTL_MS } from "./key-value-types.ts";
@@ -5,7 +6,7 @@ import { MAX_TTL_MS } from "./key-value-types.ts";
 /*
  * Keys with a deadline. Only the log's time decides, so all peers agree, and a clock that is set back changes nothing.
  *
- * A command treats the keys that are due at its time as absent. Once it has succeeded, it removes a few of them, in the
+ * A command treats the keys that are due at its time as absent. Once it has succeeded, it may remove a few of them, in the
  * order of their deadlines. If more remain, it stores its time as `expiredAt`, and queries hide what was due by then. A
  * query reads no clock. The cluster proposes a `sweep` soon after each deadline; see client/sweeper.ts. A `KvClient` that
  * meets a deadline which has passed does not wait for that: it proposes one itself, and asks again.
@@ -13,8 +14,8 @@ import { MAX_TTL_MS } from "./key-value-types.ts";
  * Invariant: a key that one command has treated as absent is absent for all later commands and queries.
  */
 
-/** A command removes this many due keys, and one more for each of its writes, so removals outpace new deadlines. */
-export const REMOVED_BY_COMMAND = 2;
+/** See {@link removalsAfter}. */
+const REMOVED_BY_COMMAND = 2;
 /** A `sweep` removes this many. */
 export const REMOVED_BY_SWEEP = 256;
 
@@ -29,20 +30,38 @@ export function deadlineKey(expiresAt: number, key = ""): string {
   return expiresAt.toString(16).padStart(DEADLINE_DIGITS, "0") + key;
 }
 
-/** The inverse of {@link deadlineKey}. */
-export function deadlineOf(indexed: string): Deadline {
-  return { expiresAt: Number.parseInt(indexed.slice(0, DEADLINE_DIGITS), 16), key: indexed.slice(DEADLINE_DIGITS) };
+/** The inverse of {@link deadlineKey}. @param start the length of a prefix before it. */
+export function deadlineOf(indexed: string, start = 0): Deadline {
+  const end = start + DEADLINE_DIGITS;
+  return { expiresAt: Number.parseInt(indexed.slice(start, end), 16), key: indexed.slice(end), indexed };
 }
 
-/** Removes up to `limit` of the keys that are due at `time`, and hides the others from queries. */
-export function removeDue(cells: Cells & Expiring, writer: WritableCells, time: number, limit: number): void {
-  const first = Iterator.from(cells.deadlines())
-    .take(limit + 1)
-    .toArray();
+/** What a command has written. */
+export interface Writes {
+  readonly writes: number;
+  /** How many of the writes have left their key with a deadline. */
+  readonly deadlines: number;
+}
+
+/**
+ * How many due keys a command other than `sweep` removes. That is at least one for each deadline that it has written, so due keys
+ * cannot pile up. Of the commands that share a time, only the first removes more, so a backlog hardly slows a heavy load.
+ *
+ * It must not change within an edition, since the versions of new keys depend on the keys that have been removed.
+ */
+export function removalsAfter({ writes, deadlines }: Writes, cells: Cells, time: number): number {
+  return isSinceFourthEdition() && time === cells.expiredAt ? deadlines : REMOVED_BY_COMMAND + writes;
+}
+
+/** Removes up to `limit` of the keys that are due at `time`, and hides the others from queries. @returns those removed. */
+export function removeDue(cells: Cells & Expiring & WritableCells, time: number, limit: number): Deadline[] {
+  const first = cells.firstDeadlines(limit + 1);
   const due = first.slice(0, limit).filter(({ expiresAt }) => expiresAt <= time);
-  for (const { key } of due) removeCell(writer, key, writer.get(key)?.version ?? 0);
+  const version = cells.drop(due);
+  if (!isFirstEdition() && version > 0 && version > cells.deletedVersion) cells.deletedVersion = version;
   cells.firstDeadline = first[due.length]?.expiresAt ?? Number.POSITIVE_INFINITY;
   if (cells.firstDeadline <= time) cells.expiredAt = time;
+  return due;
 }
 
 /** The time by which a command treats keys as due. It never precedes that by which an earlier one has. */
@@ -65,10 +84,14 @@ export function nextSweep({ firstDeadline }: Cells): number {
   return Math.ceil(firstDeadline / SWEEP_EVERY_MS) * SWEEP_EVERY_MS;
 }
 
-/** The fields of {@link Cells} that only {@link removeDue} assigns. */
+/** What only {@link removeDue} does to {@link Cells}. */
 export interface Expiring {
   firstDeadline: number;
   expiredAt: number;
+  /** The first `count` deadlines, in order, or all if there are fewer. */
+  firstDeadlines(count: number): Deadline[];
+  /** Removes the entries with these deadlines. @returns their highest version; 0 for none. */
+  drop(due: readonly Deadline[]): number;
 }
 
 /** The entries as a query sees them. */

@@ -17,10 +17,11 @@ import {
   isTtl,
   LiveCells,
   nextSweep,
-  REMOVED_BY_COMMAND,
   REMOVED_BY_SWEEP,
+  removalsAfter,
   removeDue,
   visibleCells,
+  type Writes,
 } from "./expiry.ts";
 import { packRow } from "./key-value-row.ts";
 import {
@@ -80,10 +81,20 @@ export function execute(
   const live = new LiveCells(tracked, time);
   const result = run(live, command, time);
   live.recordDueVersion();
-  removeDue(cells, tracked, time, command.op === "sweep" ? REMOVED_BY_SWEEP : REMOVED_BY_COMMAND + tracked.writes);
-  const hasBacklog = cells.firstDeadline <= time;
-  if (hasBacklog) execution.counters?.addExpiry();
-  return isOwnSweep(command) ? hasBacklog : result;
+  expire(cells, execution, time, command.op === "sweep" ? REMOVED_BY_SWEEP : removalsAfter(tracked, cells, time));
+  return isOwnSweep(command) ? cells.firstDeadline <= time : result;
+}
+
+/** Ends a command that has succeeded while keys were due at its `time`. @param limit how many of them it removes. */
+export function expire(
+  cells: Cells & Expiring & WritableCells,
+  execution: Execution,
+  time: number,
+  limit: number,
+): void {
+  if (limit === 0) return;
+  for (const { key } of removeDue(cells, time, limit)) announce(execution, key, undefined);
+  if (cells.firstDeadline <= time) execution.counters?.addExpiry();
 }
 
 function run(cells: WritableCells, command: KeyValueCommand, time: number): KeyValueResult {
@@ -96,8 +107,9 @@ function run(cells: WritableCells, command: KeyValueCommand, time: number): KeyV
 }
 
 /** Counts each change, and adds it to the history. */
-class TrackedCells implements WritableCells {
+class TrackedCells implements WritableCells, Writes {
   writes = 0;
+  deadlines = 0;
   readonly #cells: WritableCells;
   readonly #execution: Execution;
 
@@ -119,12 +131,22 @@ class TrackedCells implements WritableCells {
   }
 
   set(key: string, cell: Cell | undefined, isRenewal = false): void {
-    const { index, history, counters } = this.#execution;
     this.#cells.set(key, cell);
     this.writes++;
-    counters?.addWrite(sharedHashOf(key));
-    if (!isRenewal) history.add(index, cell ?? { key, value: undefined, version: 0 });
+    if (cell?.expiresAt !== undefined) this.deadlines++;
+    announce(this.#execution, key, cell, isRenewal);
   }
+}
+
+/** Reports a change to the cache of reads and to watches. */
+function announce(
+  { index, history, counters }: Execution,
+  key: string,
+  cell: Cell | undefined,
+  isRenewal = false,
+): void {
+  counters?.addWrite(sharedHashOf(key));
+  if (!isRenewal) history.add(index, cell ?? { key, value: undefined, version: 0 });
 }
 
 /** Answers a query. @param history the latest changes, for `changes` queries. */

@@ -10,8 +10,8 @@ import type { ApplyContext, Restoration, StateMachine } from "../../../machine/s
 import { wallNow } from "../../../timers.ts";
 import { ChangeHistory } from "./change-history.ts";
 import { emptyPut, readPut } from "./encoded-put.ts";
-import { commandTime, deadlineAt } from "./expiry.ts";
-import { answer, chunks, execute, needsOrder, readHead } from "./key-value-rules.ts";
+import { commandTime, deadlineAt, isDue, removalsAfter } from "./expiry.ts";
+import { answer, chunks, execute, expire, needsOrder, readHead } from "./key-value-rules.ts";
 import type {
   KeyValueAnswer,
   KeyValueCommand,
@@ -108,8 +108,9 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     const { size, firstDeadline } = this.#cells;
     const now = commandTime(this.#cells, firstDeadline, time);
     put.expiresAt = put.ttlMs > 0 ? deadlineAt(now, put.ttlMs) : 0;
-    if (firstDeadline <= now) {
-      // Only `execute` has the rules for due keys.
+    const hasDueKeys = firstDeadline <= now;
+    if (hasDueKeys && isDue(this.#cells.replacedBy(source, put), now)) {
+      // Only `execute` has the rules for a due key.
       const result = this.#execute(decodeWithin(bytes, start, end) as KeyValueCommand, index, time);
       this.#cells.keepAsRow(source, put);
       return result as PutResult;
@@ -117,7 +118,12 @@ export class KeyValueMap implements StateMachine<KeyValueCommand, KeyValueResult
     if (!this.#cells.put(source, put, index, this.#history)) return undefined;
     this.#counters?.addWrite(sharedHashOfText(bytes, put.text, put.keyEnd));
     this.#advanceTo(index);
-    return put.wantsVersion ? { ok: true, version: put.version } : this.#cells.size === size;
+    const result = put.wantsVersion ? { ok: true, version: put.version } : this.#cells.size === size;
+    if (hasDueKeys) {
+      const limit = removalsAfter({ writes: 1, deadlines: Number(put.ttlMs > 0) }, this.#cells, now);
+      expire(this.#cells, { index, time, history: this.#history, counters: this.#counters }, now, limit);
+    }
+    return result;
   }
 
   #advanceTo(index: number): void {

@@ -173,7 +173,7 @@ test("the map in memory has the same state whether it is given its commands as b
   const step = fc.record({
     one: fc.oneof(put, command),
     elapsedMs: fc.constantFrom(0, 0, 0.25, 5, 40, -20),
-    edition: fc.constantFrom(undefined, undefined, undefined, 1),
+    edition: fc.constantFrom(undefined, undefined, undefined, 1, 2),
   });
   // These times give deadlines in each encoding of a number.
   const starts = fc.constantFrom(100, 65_500, 2 ** 32 - 50, 1.8e12);
@@ -235,9 +235,36 @@ describe.each([
     expect([map.query({ op: "keys" }), changesOf(map, 300).changes.length]).toEqual([[], 2]);
     // A time that has gone back brings no key back.
     expect(map.apply({ op: "get", key: "k99" }, 100)).toBeUndefined();
-    for (let at = 0; at < 100; at++) map.apply({ op: "put", key: "other", value: at }, 110);
+    for (let at = 0; at < 100; at++) map.apply({ op: "put", key: "other", value: at }, 111 + at);
     expect(changesOf(map, 300).changes.filter(({ version }) => version === 0)).toHaveLength(300);
     expect(changesOf(map, 300).firstDeadline).toBeUndefined();
+  });
+
+  test("lets the later commands of an instant remove one due key for each deadline that they write", () => {
+    const map = create();
+    for (let at = 0; at < 20; at++) map.apply({ op: "put", key: `k${at}`, value: at, ttlMs: 10 }, 100);
+    const plain = { op: "put", key: "other", value: 1 } as const;
+    const timed = { ...plain, ttlMs: 1_000 };
+    const txn = { op: "txn", commands: [timed, { ...timed, key: "second" }, { ...plain, key: "third" }] } as const;
+    const commands = [plain, plain, timed, txn, plain];
+    const removed = commands.map((one) => {
+      map.apply(one, 110);
+      return changesOf(map, 20).changes.filter(({ version }) => version === 0).length;
+    });
+    expect(removed).toEqual([3, 3, 4, 6, 6]);
+    expect(map.query({ op: "keys" })).toEqual(["other", "second", "third"]);
+  });
+
+  test("gives the keys that 0.4.0 has created in a backlog their old versions", () => {
+    const map = create();
+    onTestFinished(() => setEdition());
+    setEdition(2);
+    for (let at = 0; at < 9; at++) {
+      for (let times = 0; times <= at; times++) map.apply({ op: "put", key: `k${at}`, value: 1, ttlMs: 10 }, 100);
+    }
+    const results = [..."abcd"].map((created) => map.apply({ op: "set", key: created, value: 1 }, 110));
+    // These are the results of c759841a.
+    expect(results).toEqual([1, 4, 7, 10].map((version) => ({ ok: true, version })));
   });
 
   test("ends a page after 1,000 hidden keys or with its range, but not within a command", () => {
