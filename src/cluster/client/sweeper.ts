@@ -15,7 +15,7 @@ const QUERY_PAUSE_MS = 100;
 /** In a backlog, this many sweeps share one round trip and one write to the disk. */
 const SWEEPS_PER_STEP = 4;
 /** The pause after such a step, as a multiple of its duration, if the log has gained other entries since the last one. */
-const PAUSE_FACTOR = 4;
+const PAUSE_FACTOR = 8;
 const SENDING: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true };
 
 /** What a sweeper needs from its client. */
@@ -38,7 +38,6 @@ export class Sweeper {
   readonly #alarm: Alarm;
   readonly #command = wholeOf(new Uint8Array(pack(OWN_SWEEP)));
   readonly #ended = new AbortController();
-  #hasBacklog = false;
   /** The entry of the last sweep. */
   #index = 0;
 
@@ -52,8 +51,8 @@ export class Sweeper {
       // Any other failure is one of the cluster, which reports it itself.
       warn: (warning: RaftError) => warning.code === "ERR_MACHINE_THREW" && warn(warning),
       isStopped: () => proposer.stopReason !== undefined,
-      propose: () => this.#step(),
-      hasMore: () => this.#hasBacklog,
+      propose: () => this.#sweepAll(),
+      hasMore: () => false,
     };
     this.#alarm = new Alarm(host, new Watch(this.#rounds, pack(NEXT_SWEEP), undefined), "for expired keys");
     void this.#alarm.run();
@@ -70,16 +69,29 @@ export class Sweeper {
     this.#alarm.onClockSet();
   }
 
-  async #step(): Promise<Proposed> {
+  /** Sweeps until no key is due. @returns the result of one of the last sweeps. */
+  async #sweepAll(): Promise<Proposed> {
+    const first = await this.#sweep();
+    this.#index = first.index;
+    if (first.result !== true) return first;
+    // While the peers apply one lane's step, they replicate the other's.
+    const lanes = [this.#workOffBacklog(), this.#workOffBacklog()];
+    // If one fails, the alarm retries, which must not add lanes.
+    await Promise.allSettled(lanes);
+    return (await Promise.all(lanes)).at(-1) as Proposed;
+  }
+
+  async #workOffBacklog(): Promise<Proposed> {
     const { clock, pending } = this.#proposer;
-    const [began, calls] = [clock.now(), pending.total];
-    const sweeps = Array.from({ length: this.#hasBacklog ? SWEEPS_PER_STEP : 1 }, () => this.#sweep());
-    const last = (await Promise.all(sweeps)).at(-1) as Proposed;
-    this.#hasBacklog = last.result === true;
-    const hasOtherEntries = last.index > this.#index + sweeps.length;
-    this.#index = last.index;
-    if (this.#hasBacklog) await this.#pause(clock.now() - began, hasOtherEntries, calls);
-    return last;
+    for (;;) {
+      const [began, calls] = [clock.now(), pending.total];
+      const sweeps = Array.from({ length: SWEEPS_PER_STEP }, () => this.#sweep());
+      const last = (await Promise.all(sweeps)).at(-1) as Proposed;
+      if (last.result !== true) return last;
+      const hasOtherEntries = last.index > this.#index + SWEEPS_PER_STEP;
+      this.#index = last.index;
+      await this.#pause(clock.now() - began, hasOtherEntries, calls);
+    }
   }
 
   /**

@@ -110,9 +110,9 @@ describe.each([
 });
 
 test("a backlog pauses only while there are other calls, even if they are short queries", async () => {
-  const twoStepsMs = async (isBusy: boolean) => {
+  const stepMs = async (isBusy: boolean) => {
     await using cluster = await simulateCluster({ seed: 1 });
-    await new KvClient(cluster).txn(puts(10 * REMOVED_BY_SWEEP, () => 1_000));
+    await new KvClient(cluster).txn(puts(6 * REMOVED_BY_SWEEP, () => 1_000));
     const index = await lastIndexOf(cluster);
     await cluster.faults.all({ delayMs: [10, 10] });
     await cluster.clock.advance(900);
@@ -123,11 +123,11 @@ test("a backlog pauses only while there are other calls, even if they are short 
       }
       return cluster.clock.now();
     };
-    // The first sweep finds the backlog, and each later step has four.
+    // The first sweep finds the backlog, and two lanes then send four each. The tenth begins a lane's second step.
     const began = await timeOfSweep(2);
     return (await timeOfSweep(10)) - began;
   };
-  expect(await twoStepsMs(true)).toBeGreaterThan(2 * (await twoStepsMs(false)));
+  expect(await stepMs(true)).toBeGreaterThan(2 * (await stepMs(false)));
 });
 
 describe.each([
