@@ -4,6 +4,7 @@ import { parseCLI } from "vitest/node";
 import { hashOf } from "./scripts/builds/inputs.mjs";
 import { CORE } from "./test/built/core.ts";
 import { sharingTests } from "./test/built/isolation.ts";
+import { NIGHTLY } from "./test/built/nightly.ts";
 import { PUBLISHED } from "./test/built/published.ts";
 import { soakSeed } from "./test/built/seed.ts";
 import { SlowFirst } from "./test/built/sequencer.ts";
@@ -89,12 +90,17 @@ function leftOut(mode: string): { first: string[]; second: string[] } {
   const slow = ["**/*.slow.test.ts"];
   if (mode === "quick") return { first: slow, second: slow };
   // `.ci/run` has called `npm test` before.
-  if (mode === "rest") return { first: [...CORE], second: [] };
+  if (mode === "rest") return { first: [...CORE, ...NIGHTLY], second: [] };
+  if (mode === "nightly") return allBut(NIGHTLY);
   // `npm test -- <file>` runs that file, whether it is listed or not.
   if (mode !== "core" || parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0) {
     return { first: [], second: [] };
   }
-  return { first: testFiles(ROOT).filter((path) => !CORE.includes(path)), second: ALSO_QUIESCENT };
+  return allBut(CORE);
+}
+
+function allBut(files: readonly string[]): ReturnType<typeof leftOut> {
+  return { first: testFiles(ROOT).filter((path) => !files.includes(path)), second: ALSO_QUIESCENT };
 }
 
 export default defineConfig(({ mode }) => {

@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     container:
-      # The tests are written for Debian 12's versions of etcd, RabbitMQ and C raft.
+      # The tests are written for Debian 12's version of etcd.
       image: node:26-bookworm
       # They also mount disks, and leave orphans for an init process to reap.
       options: --init --privileged

@@ -11,7 +11,7 @@ permissions:
 jobs:
   soak:
     runs-on: ubuntu-latest
-    timeout-minutes: 150
+    timeout-minutes: 180
     container:
       image: node:26-bookworm
       options: --init --privileged
@@ -24,9 +24,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/install-programs /usr/local
-      - run: npm ci
-      - run: npm run soak -- --for 2h
+      # Git refuses a repository that belongs to another user.
+      - run: chown -R root .
+      - run: .ci/install-programs /usr/local nightly
+      - run: .ci/run nightly
+      - if: ${{ !cancelled() }}
+        run: npm run soak -- --for 2h
       # A seed does not repeat the timing of threads, so the logs may be the only evidence.
       - if: failure()
         run: tar -czf failures.tgz /tmp/soak-*
