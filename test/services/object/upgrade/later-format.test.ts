@@ -15,7 +15,7 @@ test("a replay ends where a later format has opened the store", () => {
 
 // Only the handshake keeps an executor from a store of another format.
 test("a new format comes with a new protocol of attach", () => {
-  const protocolsByFormat: Record<number, number[]> = { 16: [1], 17: [2], 18: [3] };
+  const protocolsByFormat: Record<number, number[]> = { 16: [1], 17: [2], 18: [3, 4] };
   const protocols = Object.values(protocolsByFormat).flat();
   expect(protocolsByFormat[STORE_FORMAT]).toContain(PROTOCOL);
   expect(new Set(protocols).size).toBe(protocols.length);
