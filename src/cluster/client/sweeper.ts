@@ -16,6 +16,8 @@ const QUERY_PAUSE_MS = 100;
 const SWEEPS_PER_STEP = 4;
 /** The pause after such a step, as a multiple of its duration, if the log has gained other entries since the last one. */
 const PAUSE_FACTOR = 8;
+/** A step that spans an outage takes long, and no key expires during the pause after it. In milliseconds. */
+const MAX_PAUSE_MS = 500;
 const SENDING: CallOptions = { ...DEFAULT_OPTIONS, isIdempotent: true };
 
 /** What a sweeper needs from its client. */
@@ -102,7 +104,7 @@ export class Sweeper {
     const { clock, pending } = this.#proposer;
     for (let left = PAUSE_FACTOR; left > 0 && (hasOtherEntries || pending.total > calls); left--) {
       calls = pending.total;
-      await sleep(clock, stepMs, this.#ended.signal);
+      await sleep(clock, Math.min(stepMs, MAX_PAUSE_MS / PAUSE_FACTOR), this.#ended.signal);
     }
   }
 

@@ -130,6 +130,25 @@ test("a backlog pauses only while there are other calls, even if they are short 
   expect(await stepMs(true)).toBeGreaterThan(2 * (await stepMs(false)));
 });
 
+test("an outage during a backlog does not delay later deadlines", async () => {
+  await using cluster = await simulateCluster({ seed: 1 });
+  const kv = new KvClient(cluster);
+  await kv.txn(puts(6 * REMOVED_BY_SWEEP, () => 1_000));
+  await cluster.faults.all({ delayMs: [10, 10] });
+  const has = async (key: string) => (await cluster.query({ op: "get", key }, { consistency: "local" })) !== undefined;
+  await cluster.clock.advance(900);
+  while (await has("k0")) await cluster.clock.advance(1);
+  await cluster.faults.partition(...cluster.peers.map(({ id }) => [id]));
+  await cluster.clock.advance(3_000);
+  await cluster.faults.heal();
+  await kv.put("login", 1, { ttlMs: 500 });
+  for (let waitedMs = 0; waitedMs < 1_500; waitedMs += 50) {
+    await has("login");
+    await cluster.clock.advance(50);
+  }
+  expect(await has("login")).toBe(false);
+});
+
 describe.each([
   ["in memory", KeyValueMap],
   ["durable", DurableKeyValueMap],
