@@ -6,7 +6,7 @@ export default class Counter {
     this.state.total += amount;
     return this.state.total;
   }
-  query() {
+  query(_query: "total") {
     return this.state.total;
   }
 }

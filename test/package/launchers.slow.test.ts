@@ -48,7 +48,7 @@ it("the README's first app runs under --watch through edits of both its files", 
   expect(await nextRun()).toEqual(["5"]);
   await edit(join(cwd, "app.ts"), "propose(5)", "propose(7)");
   expect(await nextRun()).toEqual(["12"]);
-  await edit(join(cwd, "counter.ts"), "query() {\n    return", 'query() {\n    return "total: " +');
+  await edit(join(cwd, "counter.ts"), '"total") {\n    return', '"total") {\n    return "total: " +');
   expect(await nextRun()).toEqual(["total: 19"]);
 });
 
