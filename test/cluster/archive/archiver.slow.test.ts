@@ -159,7 +159,7 @@ test("a release that reads an older base is stopped before the new entries, and 
   const added = world.store.names("log").slice(earlier);
   const formats = added.map((name) => Buffer.from(world.store.files.get(`log/${name}`) as Uint8Array).readUInt32LE(12));
   // The last segment has format 1, so that a writer of that release can learn that it was replaced.
-  expect(formats.join()).toMatch(/^5(,1)+$/);
+  expect(formats.join()).toMatch(/^6(,1)+$/);
   expect(idOf(await world.restore(between))).toBe(before.id);
   expect(idOf(await world.restore())).toBe(tip.id);
 });

@@ -22,7 +22,7 @@ test("an archive keeps the versions, and a release that cannot replay it does no
   const successor = await deploy(temporaryFolder(), { version: 2, appliesSince: 1 }, restoring);
   expect(await balanceOf(successor)).toMatchObject({ total: 198, versions: [1, 1] });
   await successor.archived(PATIENT);
-  expect((await inspectArchive(url)).format).toBe(5);
+  expect((await inspectArchive(url)).format).toBe(6);
 });
 
 test.each([false, true])("after snapshot() and stop(), a restore replays nothing (durable: %s)", async (durable) => {
